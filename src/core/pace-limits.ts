@@ -74,7 +74,32 @@ export interface Pace {
   readonly ignoresClients?: boolean;
 }
 
-/** Upkeep whose backlog the writers feed. See `UpkeepPace`. */
+/** The pace of work that must keep up with what causes it. */
+export interface UpkeepPace extends Pace {
+  readonly work: WorkClass;
+  /** The urgency that the work reaches by age alone, if it has not caught up after `afterMs`. */
+  readonly aged: { readonly urgency: number; readonly afterMs: number };
+  readonly slowsWriters?: boolean;
+  /** Counts the records that writes have added to the backlog since startup. */
+  readonly added?: (() => number) | undefined;
+}
+
+/** How upkeep responds to a backlog that grows. Amounts are in records. */
+export const UPKEEP = {
+  /** What the work owes for each record that is added while it is behind. Above 1, it catches up. */
+  perRecord: 1.5,
+  /**
+   * At `pressed`, the work stops yielding to clients, and its steps have grown by `stepRecords`.
+   * From `slows` to `max`, it slows the writers more and more. Work that waits for something else
+   * owes at most `suspended`.
+   */
+  owed: { suspended: 4_096, pressed: 8_192, slows: 16_384, max: 32_768 },
+  stepRecords: 1_024,
+  /** Work without a step for this long has stopped. */
+  stoppedMs: 10_000,
+} as const;
+
+/** Upkeep whose backlog the writers feed. */
 const FED = { slowsWriters: true, aged: { urgency: 0.2, afterMs: 600_000 } } as const;
 
 /** The paces of all background work. `min`, `max`, `first` and `step` are in bytes per second. */
@@ -89,8 +114,6 @@ export const PACE = {
   collector: { work: 'compaction', smaller: 4, urgent: 0.75, duty: { min: 0.05, reclaim: 0.5 } },
   /** A consumer is fully urgent when it is `urgentMs` or half of the retention behind. */
   feed: { work: 'feeds', smaller: 16, urgentMs: 600_000 },
-  /** A leaving node's handover of its notes. */
-  noteHandover: { work: 'feeds', smaller: 16 },
   /** Replay to one target. Senders converge on sharing its capacity without coordinating. */
   hints: {
     work: 'hints',

@@ -47,10 +47,8 @@ function runTurn<T>(clock: Clock, steps: Steps<T>): IteratorResult<undefined, T>
 }
 
 /** Runs steps that no get or put waits for. Beside clients, they take the scheduler's turns. */
-export async function inBackground<T>(
-  { clock, background }: PacerEnv,
-  steps: Steps<T>,
-): Promise<T> {
+export async function inBackground<T>(env: PacerEnv, steps: Steps<T>): Promise<T> {
+  const { clock, background } = env;
   while (background?.isYielding === true) {
     const step = await inTurn(background, { work: 'admin' }, async () => runTurn(clock, steps));
     if (step.done === true) return step.value;
@@ -79,18 +77,14 @@ export async function startedInBatches<T, R>(
   items: readonly T[],
   start: (item: T, at: number) => Promise<R>,
 ): Promise<R[]> {
-  const batches: Promise<PromiseSettledResult<R>[]>[] = [];
+  const calls: Promise<R>[] = [];
+  const ends: Promise<unknown>[] = [];
   for (let from = 0; from < items.length; from += atOnce) {
     if (from > 0) await nextTurn(clock);
+    calls.push(...items.slice(from, from + atOnce).map((item, at) => start(item, from + at)));
     // A failure must not go unhandled while later batches start.
-    batches.push(
-      Promise.allSettled(
-        items.slice(from, from + atOnce).map((item, at) => start(item, from + at)),
-      ),
-    );
+    ends.push(Promise.allSettled(calls.slice(from)));
   }
-  return (await Promise.all(batches)).flat().map((result) => {
-    if (result.status === 'rejected') throw result.reason;
-    return result.value;
-  });
+  await Promise.all(ends);
+  return await Promise.all(calls);
 }

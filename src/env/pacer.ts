@@ -17,14 +17,13 @@ interface Step {
 /** A waiter reads the rate again after this long, because an operator may have changed it. */
 const RECHECK_MS = 1_000;
 const ROUNDING_MS = 1e-6;
-const NEVER = new AbortController().signal;
 
 /**
  * Takes the scheduler's turns for one piece of background work, and keeps it below its rate limit.
  * The limit is a token bucket, which serves its callers in order of arrival.
  */
 export class Pacer {
-  readonly #env: PacerEnv;
+  protected readonly env: PacerEnv;
   readonly #pace: () => Pace;
   #requested = 0;
   #allowed = 0;
@@ -32,17 +31,21 @@ export class Pacer {
 
   /** A pace that is given as a function may change at any time. */
   constructor(env: PacerEnv, pace: Pace | (() => Pace)) {
-    this.#env = env;
+    this.env = env;
     this.#pace = typeof pace === 'function' ? pace : (): Pace => pace;
   }
 
+  get bytesPerSecond(): number {
+    return this.#pace().bytesPerSecond ?? Infinity;
+  }
+
   get isYielding(): boolean {
-    return this.#env.background?.isYielding === true && this.#pace().ignoresClients !== true;
+    return this.env.background?.isYielding === true && this.#pace().ignoresClients !== true;
   }
 
   /** How many times the smallest step fits into `steps` steps now. Infinite if it takes no turns. */
   stretch(steps = 1): number {
-    const [{ background }, { work }] = [this.#env, this.#pace()];
+    const [{ background }, { work }] = [this.env, this.#pace()];
     if (!this.isYielding || !background || !work) return Infinity;
     return background.stretch(background.shareOf(work), steps);
   }
@@ -64,15 +67,15 @@ export class Pacer {
   }
 
   /** Waits until the rate allows `bytes` more, or the signal aborts. */
-  async pass(bytes: number, signal: AbortSignal = NEVER): Promise<void> {
+  async pass(bytes: number, signal?: AbortSignal): Promise<void> {
     this.charge(bytes);
     await this.#wait(this.#requested, 0, signal);
     // An aborted stream must not delay the next plan.
-    if (signal.aborted) this.#allowed += bytes;
+    if (signal?.aborted) this.#allowed += bytes;
   }
 
   begin(awaitsOthers?: boolean): StepStart {
-    const { background, clock } = this.#env;
+    const { background, clock } = this.env;
     return background?.begin(awaitsOthers) ?? { atMs: clock.monotonicMs(), unpaidMs: 0 };
   }
 
@@ -90,7 +93,7 @@ export class Pacer {
 
   /** Pays for a step, and waits until the rate and the scheduler allow the next. */
   async rest({ sizeBytes, start, usesDisk, minMs = 0 }: Step, signal: AbortSignal): Promise<void> {
-    const { clock, background } = this.#env;
+    const { clock, background } = this.env;
     const { work, urgency } = this.#pace();
     if (work !== undefined) background?.charge(work, start, usesDisk);
     this.charge(sizeBytes, clock.monotonicMs() - start.atMs);
@@ -98,16 +101,16 @@ export class Pacer {
     if (work !== undefined && this.isYielding) await background?.turn({ work, urgency, signal });
   }
 
-  async #wait(turn: number, minMs: number, signal: AbortSignal): Promise<void> {
+  async #wait(turn: number, minMs: number, signal?: AbortSignal): Promise<void> {
     const nextMs = (): number => Math.min(RECHECK_MS, this.#untilMs(turn));
-    for (let ms = Math.max(minMs, nextMs()); ms > ROUNDING_MS && !signal.aborted; ms = nextMs())
-      await pause(this.#env.clock, Math.max(1, ms), signal);
+    for (let ms = Math.max(minMs, nextMs()); ms > ROUNDING_MS && !signal?.aborted; ms = nextMs())
+      await pause(this.env.clock, Math.max(1, ms), signal);
   }
 
   /** Refills the bucket, and returns the time until it has allowed `turn` bytes in total. */
   #untilMs(turn: number, workMs = 0): number {
     const { bytesPerSecond = Infinity, burstMs = 0, catchUpMs = 0 } = this.#pace();
-    const [nowMs, perMs] = [this.#env.clock.monotonicMs(), bytesPerSecond / 1000];
+    const [nowMs, perMs] = [this.env.clock.monotonicMs(), bytesPerSecond / 1000];
     const full = this.#requested + (workMs + burstMs + catchUpMs) * perMs;
     const earned = this.#allowed + (nowMs - (this.#atMs ?? nowMs - workMs - burstMs)) * perMs;
     this.#allowed = perMs === Infinity ? this.#requested : Math.min(earned, full);

@@ -1,22 +1,10 @@
-import { BUDGET, type Pace } from '../core/pace-limits.js';
-import { UPKEEP, type UpkeepPace } from '../core/upkeep-limits.js';
+import { BUDGET, UPKEEP, type Pace, type UpkeepPace } from '../core/pace-limits.js';
 import { Pacer, type PacerEnv } from './pacer.js';
 
-interface Sources {
-  /** Counts the records that writes have added to the backlog since startup. */
-  readonly added?: (() => number) | undefined;
-  /** Overrides parts of the pace. */
-  readonly overrides?: () => Pace;
-}
+/** `maxOwed` is the most that the work may owe after its next step. */
+type Run = Readonly<Record<'sinceMs' | 'stepMs' | 'added' | 'owed' | 'maxOwed', number>>;
 
-interface Run {
-  readonly sinceMs: number;
-  readonly stepMs: number;
-  readonly added: number;
-  readonly owed: number;
-  /** The most that the work may owe after its next step. */
-  readonly maxOwed?: number;
-}
+const { pressed, slows, max, suspended } = UPKEEP.owed;
 
 /**
  * Paces upkeep so that it keeps up with what causes it.
@@ -26,17 +14,15 @@ interface Run {
  * backlog that is large but does not grow, as after a restart, gains only a limited share with age.
  */
 export class UpkeepPacer extends Pacer {
-  readonly #env: PacerEnv;
   readonly #pace: UpkeepPace;
-  readonly #sources: Sources;
   #run: Run | undefined;
 
-  constructor(env: PacerEnv, pace: UpkeepPace, sources: Sources = {}) {
-    super(env, () => this.#currentPace());
-    this.#env = env;
+  constructor(env: PacerEnv, pace: UpkeepPace, overrides?: () => Pace) {
+    super(env, () => {
+      const lifted = this.owed > 0 && { bytesPerSecond: Infinity, ignoresClients: this.isPressed };
+      return { ...pace, ...lifted, ...overrides?.() };
+    });
     this.#pace = pace;
-    this.#sources = sources;
-    env.background?.backlogs.add({ work: pace.work, urgency: () => this.urgency });
   }
 
   /** The records by which the work has fallen behind the writes. */
@@ -45,54 +31,50 @@ export class UpkeepPacer extends Pacer {
   }
 
   get isPressed(): boolean {
-    return this.owed >= UPKEEP.owed.pressed;
+    return this.owed >= pressed;
   }
 
   get urgency(): number {
-    const run = this.#current();
-    if (run === undefined) return 0;
-    const { pressed, slows, max } = UPKEEP.owed;
+    const { owed = 0, stepMs = 0, sinceMs = 0 } = this.#current() ?? {};
     const { from } = BUDGET.slowWrites;
-    const { aged, slowsWriters } = this.#pace;
-    if (slowsWriters === true && run.owed > slows)
-      return from + ((1 - from) * (run.owed - slows)) / (max - slows);
-    const age = Math.min(1, (run.stepMs - run.sinceMs) / aged.afterMs);
-    return Math.max(aged.urgency * age, from * Math.min(1, run.owed / pressed));
+    const { aged, slowsWriters = false } = this.#pace;
+    if (slowsWriters && owed > slows) return from + ((1 - from) * (owed - slows)) / (max - slows);
+    const age = Math.min(1, (stepMs - sinceMs) / aged.afterMs);
+    return Math.max(aged.urgency * age, from * Math.min(1, owed / pressed));
   }
 
   override step(records: number): number {
-    const { pressed } = UPKEEP.owed;
     return super.step(records) + Math.floor(UPKEEP.stepRecords * Math.min(1, this.owed / pressed));
   }
 
   /** Call it after each step, with the records that the step has dealt with. */
   advance(records: number): void {
-    const [stepMs, added] = [this.#env.clock.monotonicMs(), this.#sources.added?.() ?? 0];
-    const last = this.#current() ?? { sinceMs: stepMs, stepMs, added, owed: 0 };
+    const [stepMs, added] = [this.env.clock.monotonicMs(), this.#pace.added?.() ?? 0];
+    const last = this.#current() ?? { sinceMs: stepMs, added, owed: 0, maxOwed: max };
     const sum = last.owed + UPKEEP.perRecord * (added - last.added) - records;
-    const owed = Math.max(0, Math.min(last.maxOwed ?? UPKEEP.owed.max, sum));
-    this.#run = { sinceMs: last.sinceMs, stepMs, added, owed };
+    const owed = Math.max(0, Math.min(last.maxOwed, sum));
+    this.#set({ sinceMs: last.sinceMs, stepMs, added, owed, maxOwed: max });
   }
 
   /** Call it between two parts of the work. It caps the debt, so that the wait slows no writer. */
   suspend(): void {
-    const maxOwed = UPKEEP.owed.suspended;
-    this.#run &&= { ...this.#run, owed: Math.min(this.owed, maxOwed), maxOwed };
+    const owed = Math.min(this.owed, suspended);
+    this.#set(this.#run && { ...this.#run, owed, maxOwed: suspended });
   }
 
   /** Call it when nothing is left to do. */
   caughtUp(): void {
-    this.#run = undefined;
+    this.#set(undefined);
+  }
+
+  #set(run: Run | undefined): void {
+    this.#run = run;
+    this.env.background?.urge(this.#pace.work, this, (run?.stepMs ?? 0) + UPKEEP.stoppedMs);
   }
 
   /** Work that has stopped, such as after a failure, must not slow the writers for nothing. */
   #current(): Run | undefined {
-    const idleMs = this.#env.clock.monotonicMs() - (this.#run?.stepMs ?? -Infinity);
+    const idleMs = this.env.clock.monotonicMs() - (this.#run?.stepMs ?? -Infinity);
     return idleMs < UPKEEP.stoppedMs ? this.#run : undefined;
-  }
-
-  #currentPace(): Pace {
-    const lifted = this.owed > 0 && { bytesPerSecond: Infinity, ignoresClients: this.isPressed };
-    return { ...this.#pace, ...lifted, ...this.#sources.overrides?.() };
   }
 }

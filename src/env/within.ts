@@ -1,3 +1,4 @@
+import type { Semaphore } from '../stdx/semaphore.js';
 import type { Clock } from './clock.js';
 
 /** Waits for `work`, or resolves to undefined after `ms`. The work itself continues. */
@@ -21,4 +22,15 @@ export async function withinOrFail<T>(
   );
   if (ended === undefined) throw late();
   return ended.value;
+}
+
+/** Waits for a permit, and leaves the queue with the error of `late` after `ms`, which may be infinite. */
+export async function acquireWithin(
+  clock: Clock,
+  { ms, late }: { readonly ms: number; readonly late: () => Error },
+  semaphore: Semaphore,
+): Promise<void> {
+  const gaveUp = new AbortController();
+  const timer = ms < Infinity ? clock.after(ms, () => gaveUp.abort(late())) : undefined;
+  await semaphore.acquire(gaveUp.signal).finally(() => timer?.cancel());
 }

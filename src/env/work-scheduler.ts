@@ -2,10 +2,10 @@ import { BUDGET, WORK, type WorkClass } from '../core/pace-limits.js';
 import type { ThrottledWork } from '../core/views/node-views.js';
 import { getOrAdd } from '../stdx/maps.js';
 import { onAbort } from '../stdx/on-abort.js';
-import { Backlogs } from './backlogs.js';
 import type { Clock, Timer } from './clock.js';
 import type { LatencyMeter } from './latency-meter.js';
 import type { ProcessFacts } from './process-facts.js';
+import { Urgency } from './urgency.js';
 
 /** What a node's clients leave to background work. Shares are of the main thread's time. */
 export interface Budget {
@@ -48,21 +48,17 @@ export interface StepStart {
   readonly awaitsOthers?: boolean | undefined;
 }
 
-interface Account {
-  readonly work: WorkClass;
+class Account {
   /** Each caller waits for one turn at a time, so the callers' own limits bound this queue. */
-  readonly waiting: Set<() => void>;
+  readonly waiting = new Set<() => void>();
+  readonly urgency = new Urgency();
   /** Time used less time earned. The class gets no turn while this is positive. */
-  debtMs: number;
+  debtMs = -BUDGET.debtMs;
   /** The main thread's time since startup, and the turns beside clients. */
-  spentMs: number;
-  turns: number;
-  urgency: number;
-  urgentUntilMs: number;
-  askedMs: number;
+  spentMs = 0;
+  turns = 0;
+  askedMs = -Infinity;
 }
-
-const UNUSED = { spentMs: 0, turns: 0, urgency: 0, urgentUntilMs: 0, askedMs: -Infinity };
 
 /** How long a request and its urgency count, and how often waiting work reads the budget again. */
 const RECENT_MS = 2_000;
@@ -79,28 +75,24 @@ const REQUEST_ROUNDS = 3;
  * without a gap, but the requests that have arrived go first. Without clients, nobody waits.
  */
 export class WorkScheduler {
-  readonly backlogs: Backlogs;
+  /** All time that has counted against the budget since startup. */
+  usedMs = 0;
   readonly #parts: WorkSchedulerParts;
   /** In the order of their last turns. */
   readonly #accounts = new Map<WorkClass, Account>();
+  readonly #writers = new Urgency();
+  #nextWriteMs = -Infinity;
   #totalMs = 0;
-  #usedMs = 0;
   #earnedUntilMs = 0;
   #next: { readonly atMs: number; readonly timer: Timer | undefined } | undefined;
 
   constructor(parts: WorkSchedulerParts) {
     this.#parts = parts;
-    this.backlogs = new Backlogs(parts.clock);
   }
 
   /** Whether the node has clients, so that a step should take about a millisecond. */
   get isYielding(): boolean {
     return this.#parts.budget() !== undefined;
-  }
-
-  /** All time that has counted against the budget since startup. */
-  get usedMs(): number {
-    return this.#usedMs;
   }
 
   figuresOf(work: WorkClass): Readonly<Pick<Account, 'spentMs' | 'turns' | 'waiting'>> {
@@ -112,16 +104,11 @@ export class WorkScheduler {
     const budget = this.#parts.budget();
     if (budget === undefined) return 1;
     const { weight, least } = WORK[work];
-    const own = this.#accountOf(work);
     let weights: number = weight;
-    for (const other of this.#accounts.values())
-      if (other !== own && (other.debtMs > 0 || other.waiting.size > 0))
-        weights += WORK[other.work].weight;
-    return Math.max(
-      (budget.share * weight) / weights,
-      least * budget.leastFactor,
-      this.urgencyOf(work) * BUDGET.urgentShare,
-    );
+    for (const [other, { debtMs, waiting }] of this.#accounts)
+      if (other !== work && (debtMs > 0 || waiting.size > 0)) weights += WORK[other].weight;
+    const lowest = Math.max(least * budget.leastFactor, this.urgencyOf(work) * BUDGET.urgentShare);
+    return Math.max((budget.share * weight) / weights, lowest);
   }
 
   /** How many times the smallest step fits into `steps` steps of work that has this share. */
@@ -131,18 +118,35 @@ export class WorkScheduler {
   }
 
   urgencyOf(work: WorkClass): number {
-    const { urgency, urgentUntilMs } = this.#accountOf(work);
-    const asked = this.#parts.clock.monotonicMs() < urgentUntilMs ? urgency : 0;
-    return Math.max(asked, this.backlogs.urgencyOf(work));
+    return this.#accountOf(work).urgency.at(this.#parts.clock.monotonicMs());
+  }
+
+  /** Notes a backlog's urgency. Only one that the writers feed may exceed `BUDGET.slowWrites.from`. */
+  urge(work: WorkClass, backlog: { readonly urgency: number }, untilMs: number): void {
+    const { from } = BUDGET.slowWrites;
+    this.#accountOf(work).urgency.claim(backlog, backlog.urgency, untilMs);
+    this.#writers.claim(backlog, (backlog.urgency - from) / (1 - from), untilMs);
+  }
+
+  /** Returns how long a client's write must wait, or undefined if that would exceed `maxMs`. */
+  admitWrite(maxMs: number): number | undefined {
+    const nowMs = this.#parts.clock.monotonicMs();
+    const level = this.#writers.at(nowMs);
+    if (level === 0) return 0;
+    const waitMs = Math.max(0, this.#nextWriteMs - nowMs);
+    if (waitMs > maxMs) return undefined;
+    this.#nextWriteMs = nowMs + waitMs + BUDGET.slowWrites.maxGapMs * level * level * level;
+    // A timer takes a millisecond, so writes that are closer together pass as a group.
+    return Math.floor(waitMs);
   }
 
   /** The classes that have lately had to ask for turns, or undefined if there are none. */
   report(): readonly ThrottledWork[] | undefined {
     const sinceMs = this.#parts.clock.monotonicMs() - RECENT_MS;
-    const asking = [...this.#accounts.values()].filter(({ askedMs }) => askedMs > sinceMs);
+    const asking = [...this.#accounts].filter(([, { askedMs }]) => askedMs > sinceMs);
     if (asking.length === 0 || !this.isYielding) return undefined;
     const clients = this.#parts.budget()?.isLate === true ? 'late' : 'served';
-    return asking.map(({ work }) => ({ work, share: this.shareOf(work), clients }));
+    return asking.map(([work]) => ({ work, share: this.shareOf(work), clients }));
   }
 
   /** How long a class needs to earn the time that it has used. */
@@ -158,10 +162,9 @@ export class WorkScheduler {
     const { clock } = this.#parts;
     const account = this.#accountOf(work);
     account.askedMs = clock.monotonicMs();
-    if (urgency >= account.urgency || clock.monotonicMs() >= account.urgentUntilMs) {
-      account.urgency = Math.min(1, urgency);
-      account.urgentUntilMs = clock.monotonicMs() + RECENT_MS;
-    }
+    // Requests of a similar urgency count as one source, which bounds the claims.
+    const source = Math.ceil(8 * Math.min(1, urgency));
+    account.urgency.claim(source, urgency, account.askedMs + RECENT_MS);
     await new Promise<void>((resolve) => {
       const resume = (): void => {
         account.waiting.delete(resume);
@@ -212,7 +215,7 @@ export class WorkScheduler {
   }
 
   #owe(account: Account, ms: number): void {
-    this.#usedMs += ms;
+    this.usedMs += ms;
     account.debtMs = Math.min(BUDGET.debtMs, account.debtMs + ms);
   }
 
@@ -220,8 +223,8 @@ export class WorkScheduler {
     const nowMs = this.#parts.clock.monotonicMs();
     const spanMs = this.isYielding ? nowMs - this.#earnedUntilMs : Infinity;
     this.#earnedUntilMs = nowMs;
-    for (const account of this.#accounts.values()) {
-      const share = this.shareOf(account.work);
+    for (const [work, account] of this.#accounts) {
+      const share = this.shareOf(work);
       const leftMs = Math.max(-BUDGET.debtMs * share, account.debtMs - spanMs * share);
       account.debtMs = Math.abs(leftMs) > ROUNDING_MS ? leftMs : 0;
     }
@@ -231,7 +234,7 @@ export class WorkScheduler {
   #plan(): void {
     const { clock } = this.#parts;
     let delayMs = Infinity;
-    for (const { work, waiting } of this.#accounts.values())
+    for (const [work, { waiting }] of this.#accounts)
       if (waiting.size > 0) delayMs = Math.min(delayMs, RECHECK_MS, Math.ceil(this.delayMs(work)));
     const atMs = clock.monotonicMs() + delayMs;
     if (atMs >= (this.#next?.atMs ?? Infinity)) return;
@@ -246,13 +249,13 @@ export class WorkScheduler {
   #grant(): void {
     this.#next = undefined;
     this.#earn();
-    for (const account of this.#accounts.values()) {
+    for (const [work, account] of this.#accounts) {
       const [resume] = account.waiting;
       if (resume === undefined || account.debtMs > 0) continue;
       this.#owe(account, BUDGET.overheadMs);
       account.turns += 1;
-      this.#accounts.delete(account.work);
-      this.#accounts.set(account.work, account);
+      this.#accounts.delete(work);
+      this.#accounts.set(work, account);
       resume();
       break;
     }
@@ -260,8 +263,7 @@ export class WorkScheduler {
   }
 
   #accountOf(work: WorkClass): Account {
-    const open = (): Account => ({ work, waiting: new Set(), debtMs: -BUDGET.debtMs, ...UNUSED });
-    return getOrAdd(this.#accounts, work, open);
+    return getOrAdd(this.#accounts, work, () => new Account());
   }
 }
 

@@ -76,7 +76,7 @@ export class Sweeper {
       // A page counts the values that it drops, although it reads only their heads.
       ...(this.#behindMs() > PACE.expiry.aged.afterMs && { bytesPerSecond: Infinity }),
     });
-    this.#pace = new UpkeepPacer(parts.env, PACE.expiry, { added: parts.added, overrides });
+    this.#pace = new UpkeepPacer(parts.env, { added: parts.added, ...PACE.expiry }, overrides);
   }
 
   start(): void {

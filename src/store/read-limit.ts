@@ -2,6 +2,7 @@ import { KvError } from '../core/errors.js';
 import { PACE } from '../core/pace-limits.js';
 import { nextTurn } from '../env/incremental.js';
 import { Pacer, type PacerEnv } from '../env/pacer.js';
+import { acquireWithin } from '../env/within.js';
 import { inTurn, type TurnRequest } from '../env/work-scheduler.js';
 import { Semaphore } from '../stdx/semaphore.js';
 
@@ -16,6 +17,7 @@ export interface ReadCost {
 const TURNS = { permits: 4, maxWaiting: 4_096 };
 const { bytesPerSecond, entriesPerSecond, turnEntries } = PACE.repairRead;
 const ENTRY_BYTES = bytesPerSecond / entriesPerSecond;
+const full = () => new KvError('KV_OVERLOADED', 'too many repairs are reading from this node');
 
 /**
  * Limits what a node reads for repair, in entries and bytes a second. All repairs that the node
@@ -49,15 +51,17 @@ export class ReadLimit {
    * @throws KvError KV_OVERLOADED if the turn would come after `deadlineMs`
    */
   async read<T>(deadlineMs: number, work: (cost: ReadCost) => Promise<T>): Promise<T> {
-    if (!this.#turns.tryAcquire()) await this.#queue(deadlineMs);
     const { clock, background } = this.#env;
+    if (this.#turns.waiting >= TURNS.maxWaiting) throw full();
+    const limit = { ms: Math.max(0, deadlineMs - clock.monotonicMs()), late: full };
+    if (!this.#turns.tryAcquire()) await acquireWithin(clock, limit, this.#turns);
     const rest = (): Promise<void> | undefined =>
       cost.entries % turnEntries === 0 && this.#pacer.isYielding ? nextTurn(clock) : undefined;
     const cost = { entries: 0, bytes: 0, rest };
     let startMs = clock.monotonicMs();
     try {
       const waitMs = this.#pacer.delayMs(0);
-      if (waitMs > 0 && startMs + waitMs > deadlineMs) throw overloaded();
+      if (waitMs > 0 && startMs + waitMs > deadlineMs) throw full();
       if (waitMs > 0) await this.#pacer.pass(0, this.#signal);
       startMs = clock.monotonicMs();
       const maxWaitMs = Math.max(0, deadlineMs - startMs) / 2;
@@ -74,23 +78,4 @@ export class ReadLimit {
       this.#turns.release();
     }
   }
-
-  async #queue(deadlineMs: number): Promise<void> {
-    if (this.#turns.waiting >= TURNS.maxWaiting) throw overloaded();
-    const late = new AbortController();
-    const leftMs = Math.max(0, deadlineMs - this.#env.clock.monotonicMs());
-    const timer =
-      leftMs === Infinity
-        ? undefined
-        : this.#env.clock.after(leftMs, () => late.abort(overloaded()));
-    try {
-      await this.#turns.acquire(late.signal);
-    } finally {
-      timer?.cancel();
-    }
-  }
-}
-
-function overloaded(): KvError {
-  return new KvError('KV_OVERLOADED', 'too many repairs are reading from this node');
 }

@@ -1,11 +1,21 @@
 import { BUDGET } from '../../core/pace-limits.js';
-import { BACKLOGS, UPKEEP, type BacklogName } from '../../core/upkeep-limits.js';
 import type { BacklogView, NodeReport } from '../../core/views/node-views.js';
 import type { AlertView } from '../../core/views/status-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatSize } from '../../stdx/size.js';
 import { countOf } from '../../stdx/wording.js';
 import type { ContextParts } from '../services.js';
+
+/** The backlogs that status names, with their units and the least rise that counts as growth. */
+const BACKLOGS = {
+  expiry: { unit: 'seconds', rise: 1 },
+  purge: { unit: 'records', rise: 1_000 },
+  hints: { unit: 'records', rise: 1_000 },
+  cleanup: { unit: 'records', rise: 1_000 },
+  collector: { unit: 'bytes', rise: 32 * 1024 * 1024 },
+} as const;
+
+type BacklogName = keyof typeof BACKLOGS;
 
 /** Reads a backlog's size, in its unit, and its urgency if it can slow the writers. */
 type Gauge = () => { readonly size: number; readonly urgency?: number };
@@ -20,8 +30,10 @@ interface Watched {
   slowedAtMs: number;
 }
 
-const { sampleMs, windowSamples } = UPKEEP.growth;
-const WINDOW_MS = sampleMs * windowSamples;
+/** A backlog grows if its lowest sample has risen from each of three windows to the next. */
+const SAMPLE_MS = 5_000;
+const WINDOW_SAMPLES = 4;
+const WINDOW_MS = SAMPLE_MS * WINDOW_SAMPLES;
 
 /** Samples a node's backlogs, and reports those that grow or that slow the writers. */
 export class BacklogWatch {
@@ -58,7 +70,7 @@ export class BacklogWatch {
   }
 
   start(): void {
-    this.#parts.tasks.every(sampleMs, () => {
+    this.#parts.tasks.every(SAMPLE_MS, () => {
       for (const one of this.#watched) sample(one, this.#parts.clock.monotonicMs());
     });
   }
@@ -85,10 +97,10 @@ function sample(watched: Watched, nowMs: number): void {
   const { name, sizes } = watched;
   const { size, urgency = 0 } = watched.read();
   if (urgency > BUDGET.slowWrites.from) watched.slowedAtMs = nowMs;
-  if (sizes.push(size) > 3 * windowSamples) sizes.shift();
-  if (sizes.length < 3 * windowSamples) return;
+  if (sizes.push(size) > 3 * WINDOW_SAMPLES) sizes.shift();
+  if (sizes.length < 3 * WINDOW_SAMPLES) return;
   const lowest = (window: number): number =>
-    Math.min(...sizes.slice(window * windowSamples, (window + 1) * windowSamples));
+    Math.min(...sizes.slice(window * WINDOW_SAMPLES, (window + 1) * WINDOW_SAMPLES));
   const grows = Math.min(lowest(1) - lowest(0), lowest(2) - lowest(1)) >= BACKLOGS[name].rise;
   watched.grownSinceMs = grows ? (watched.grownSinceMs ?? nowMs - 2 * WINDOW_MS) : undefined;
 }

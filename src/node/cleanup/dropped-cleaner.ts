@@ -39,7 +39,7 @@ export class DroppedCleaner {
   constructor(parts: DroppedCleanerParts) {
     this.#parts = parts;
     const added = (): number => (this.#isRepeated ? (parts.added?.() ?? 0) : 0);
-    this.#pace = new UpkeepPacer(parts.env, PACE.cleanup, { added });
+    this.#pace = new UpkeepPacer(parts.env, { added, ...PACE.cleanup });
     this.#removed = parts.env.metrics.counter({
       name: 'kv_store_dropped_records_total',
       help: 'Records removed because their namespace was dropped.',

@@ -38,18 +38,10 @@ export class FeedPace {
 
   /** Runs the reads of a full wave in their turn. Each read has a deadline, which bounds the wait. */
   run<T>(read: () => Promise<T>, deadlineMs: number, urgency: number): Promise<T> {
-    return this.#waves.run(() => this.#inTurn(read, deadlineMs, { urgency, awaitsOthers: true }));
+    return this.#waves.run(() => this.inTurn(read, deadlineMs, { urgency, awaitsOthers: true }));
   }
 
-  inTurn<T>(read: () => Promise<T>, deadlineMs: number, urgency: number): Promise<T> {
-    return this.#inTurn(read, deadlineMs, { urgency });
-  }
-
-  #inTurn<T>(
-    read: () => Promise<T>,
-    deadlineMs: number,
-    turn: Omit<TurnRequest, 'work'>,
-  ): Promise<T> {
+  inTurn<T>(read: () => Promise<T>, deadlineMs: number, turn: Partial<TurnRequest>): Promise<T> {
     const { clock, meter, background, utilisation } = this.#parts;
     if (utilisation() === undefined) return meter.work(PACE.feed.work, read);
     const maxWaitMs = (deadlineMs - clock.monotonicMs()) * BUDGET.waitShare;

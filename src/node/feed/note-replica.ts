@@ -139,7 +139,7 @@ export class NoteReplica implements NoteRules {
     const unread = (head - after.number) / Math.max(1, head - notes.oldest(body.feed).number);
     const urgency = (2 * unread * (notes.sizes().get(body.feed) ?? 0)) / changesBytes;
     const deadlineMs = clock.monotonicMs() + replyMs;
-    return await pace.inTurn(() => read(pace.step(examinedNotes)), deadlineMs, urgency);
+    return await pace.inTurn(() => read(pace.step(examinedNotes)), deadlineMs, { urgency });
   }
 
   async #examine(

@@ -65,7 +65,7 @@ export class NoteUpkeep {
   constructor(parts: NoteUpkeepParts) {
     const { metrics, metadata, notes } = parts;
     this.#parts = parts;
-    this.#pacer = new Pacer(parts, PACE.noteHandover);
+    this.#pacer = new Pacer(parts, PACE.feed);
     const help = 'Bytes that the change feed takes on this node.';
     metrics.gaugesFrom({ name: 'kv_changes_bytes', help, label: 'namespace' }, () => {
       const sizes = notes.sizes();

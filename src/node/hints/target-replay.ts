@@ -78,14 +78,12 @@ export class TargetReplay {
   constructor(parts: TargetReplayParts) {
     this.#parts = parts;
     this.#rate = new Rate(parts.clock.monotonicMs(), RATE);
-    this.#pacer = new UpkeepPacer(parts, PACE.hints, {
-      added: () => this.#everDelivered + this.#countLeft(),
-      overrides: () => ({
-        bytesPerSecond: this.#limit,
-        // The round trip to another data centre is pause enough, and small batches would starve.
-        ...(parts.remote.isRemote(parts.target) && { ignoresClients: true }),
-      }),
-    });
+    const added = (): number => this.#everDelivered + this.#countLeft();
+    this.#pacer = new UpkeepPacer(parts, { added, ...PACE.hints }, () => ({
+      bytesPerSecond: this.#limit,
+      // The round trip to another data centre is pause enough, and small batches would starve.
+      ...(parts.remote.isRemote(parts.target) && { ignoresClients: true }),
+    }));
   }
 
   get busy(): boolean {

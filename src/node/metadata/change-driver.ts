@@ -9,9 +9,10 @@ import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { formatOf } from '../../core/metadata/metadata-format.js';
 import type { Requester } from '../../core/security/requester.js';
 import type { Counter } from '../../env/metrics.js';
+import { acquireWithin } from '../../env/within.js';
 import { assert } from '../../stdx/assert.js';
 import { Backoff, backoffMs } from '../../stdx/backoff.js';
-import { Semaphore, SemaphoreFull } from '../../stdx/semaphore.js';
+import { Semaphore } from '../../stdx/semaphore.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import type { ContextParts } from '../services.js';
 import { runBallot, type RoundEnd } from './ballot-round.js';
@@ -278,20 +279,9 @@ export class ChangeDriver {
     return tasks.isStopping() ? 0 : deadlineMs - clock.monotonicMs();
   }
 
-  async #takeTurn(remainingMs: number): Promise<void> {
-    const gaveUp = new AbortController();
-    const timer = this.#options.clock.after(remainingMs, () => {
-      gaveUp.abort(this.lastFailure());
-    });
-    try {
-      await this.#turn.acquire(gaveUp.signal);
-    } catch (error) {
-      if (!(error instanceof SemaphoreFull)) throw error;
-      throw new KvError('KV_OVERLOADED', 'too many cluster metadata changes are queued', {
-        cause: error,
-      });
-    } finally {
-      timer.cancel();
-    }
+  async #takeTurn(ms: number): Promise<void> {
+    if (this.#turn.waiting >= LIMITS.metadataWaiting)
+      throw new KvError('KV_OVERLOADED', 'too many cluster metadata changes are queued');
+    await acquireWithin(this.#options.clock, { ms, late: () => this.lastFailure() }, this.#turn);
   }
 }

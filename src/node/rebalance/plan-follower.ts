@@ -19,7 +19,6 @@ import { murmur3_x86_32 } from '../../stdx/murmur3.js';
 import { each, type Steps } from '../../stdx/steps.js';
 import { namesText } from '../../stdx/wording.js';
 import type { GroupRepairs } from '../repair/group-repair.js';
-import { slownessOf } from '../repair/repair-pace.js';
 import type { ContextParts, PeerDirectory } from '../services.js';
 import type { GainedSlots } from './cleared-slots.js';
 import { driverOf, sharersOf, type DriverLiveness } from './driver-choice.js';
@@ -35,7 +34,7 @@ export interface PlanFollowerParts
   /** The newest epoch that a node is known to have applied. */
   readonly epochOf: (nodeId: NodeId) => number;
   readonly repairs: Pick<GroupRepairs, 'run'> & {
-    readonly pace: Pick<GroupRepairs['pace'], 'slowest'>;
+    readonly pace: Pick<GroupRepairs['pace'], 'slowness'>;
   };
   /** Durably deletes this node's stale data in the given slots. */
   readonly clear: (slots: GainedSlots, signal: AbortSignal) => Promise<unknown>;
@@ -97,7 +96,7 @@ export class PlanFollower {
 
   #describeSlowest(): string {
     const { repairs, peers } = this.#parts;
-    return slownessOf(repairs.pace.slowest(), (nodeId) => peers.nameOf(nodeId));
+    return repairs.pace.slowness(peers);
   }
 
   async #followPlan(): Promise<void> {

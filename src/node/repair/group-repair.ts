@@ -12,6 +12,7 @@ import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { RepairRequestBody, RepairReply } from '../../core/repair/repair-messages.js';
 import type { HlcService } from '../../core/version/hlc.js';
 import type { PacerEnv } from '../../env/pacer.js';
+import type { Pacer } from '../../env/pacer.js';
 import { pause } from '../../env/pause.js';
 import type { Random } from '../../env/random.js';
 import { getOrAdd } from '../../stdx/maps.js';
@@ -25,7 +26,7 @@ import { isCurrent, type RepairGroup } from './repair-groups.js';
 import { RepairPace } from './repair-pace.js';
 import { notingRefusals, type RepairPartner } from './repair-partner.js';
 import type { RepairReplica } from './repair-replica.js';
-import { StreamPace } from './stream-pace.js';
+import { paceOfPlan, paceOfRepair, streamLimit, type PacedGroup } from './stream-pace.js';
 
 export interface GroupRepairParts
   extends ContextParts<'ownId' | 'metadata' | 'liveness' | 'peers'>, PacerEnv {
@@ -100,7 +101,7 @@ interface BegunAttempt {
 export class GroupRepairs {
   readonly #parts: GroupRepairParts;
   readonly pace: RepairPace;
-  readonly #streams: StreamPace;
+  readonly #planLimit: Pacer;
   /** One for each other data centre, and one for each node in this one. */
   readonly #windows = new Map<string, LinkWindow>();
 
@@ -108,12 +109,7 @@ export class GroupRepairs {
     this.#parts = parts;
     const { metadata } = parts;
     this.pace = new RepairPace(parts.clock, () => metadata.current()?.metadata.plan !== undefined);
-    this.#streams = new StreamPace({
-      ...parts,
-      pace: this.pace,
-      windowOf: (nodeId) => this.#windowOf(nodeId),
-      limit: () => streamRateOf(metadata.current()?.metadata ?? {}),
-    });
+    this.#planLimit = streamLimit(parts, () => streamRateOf(metadata.current()?.metadata ?? {}));
   }
 
   /**
@@ -176,13 +172,9 @@ export class GroupRepairs {
     );
     const watermarkMs =
       isWhole && !isMoving ? this.#nextWatermarkMs(group, view.metadata, options) : 0;
-    const bulkRate = (): number => (isMoving ? rate : this.#refillRate(group.owners));
     const isFar = partners.some(({ scans }) => scans === 'far');
     const tryIndex = tries.done.push(NOTHING_DONE) - 1;
-    const abort = { signal, checkpoint };
-    const paces = group.gainers
-      ? this.#streams.of(queried, isFar, abort)
-      : this.#streams.ofRepair(group.owners, { rate, bulkRate, isFar }, abort);
+    const paces = this.#paceOf(group, rate, { nodeIds: queried, isFar, signal, checkpoint });
     const steps = { partners: queried, isPurge: watermarkMs > 0, pace: paces.bulkPace };
     const merges = holdsSets(view, group);
     const isRestoring = unfinishedByNode(view.metadata) !== undefined;
@@ -206,6 +198,18 @@ export class GroupRepairs {
     );
     await repair.run();
     return { ...tries.done.reduce(sumOf), isWhole, refusals: tries.refusals };
+  }
+
+  /** Outside a plan, the operator's limit on streams applies only to bulk copies. */
+  #paceOf(group: RepairGroup, rate: number, attempt: Omit<PacedGroup, 'clock' | 'pace'>) {
+    const { clock, background, ownId } = this.#parts;
+    const paced = { clock, background, pace: this.pace, ...attempt };
+    const queuedAt = (at: number): number => this.#windowOf(attempt.nodeIds[at]!).requests;
+    if (group.gainers)
+      return { queuedAt, ...paceOfPlan(paced, this.#planLimit, this.#windowOf(ownId)) };
+    const single = streamLimit(paced, () => rate);
+    const bulk = streamLimit(paced, () => (group.isMoving ? rate : this.#refillRate(group.owners)));
+    return paceOfRepair({ ...paced, nodeIds: group.owners }, single, bulk);
   }
 
   /**

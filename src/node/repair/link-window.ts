@@ -1,11 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import { PACE } from '../../core/pace-limits.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
-import type {
-  RepairReply,
-  RepairRequestBody,
-  SentCopy,
-} from '../../core/repair/repair-messages.js';
+import type { RepairReply, RepairRequestBody } from '../../core/repair/repair-messages.js';
 import { repairReplyBytes, sentBytes } from '../../core/repair/repair-size.js';
 import type { Clock } from '../../env/clock.js';
 import { Semaphore } from '../../stdx/semaphore.js';
@@ -19,6 +15,7 @@ type Fit = (maxBytes: number) => readonly [request: RepairRequestBody, bytes: nu
 
 const WINDOW = REPAIR_LIMITS.window;
 const MIN_BYTES = PACE.pages.minBytes;
+const full = () => new KvError('KV_OVERLOADED', 'too many repairs are waiting for the network');
 
 /**
  * Limits the records that this node's repairs have in flight over one link to what the link has
@@ -90,7 +87,7 @@ export class LinkWindow {
     for (let rest = whole; ;) {
       let count = 0;
       const reply = await this.#move(send, (maxBytes) => {
-        count = countWithin(rest.copies, maxBytes);
+        count = countWithin(rest, maxBytes);
         const copies = rest.copies.slice(0, count);
         return [{ ...rest, copies }, sentBytes(copies)];
       });
@@ -103,12 +100,10 @@ export class LinkWindow {
     const [request, bytes] = await this.#line.run(() => this.#takeRoom(fit), full);
     const [startMs, before] = [this.#clock.monotonicMs(), this.#deliveredBytes];
     // One record can be far larger than the window.
-    const timeoutMs = Math.min(
-      WINDOW.requestMaxMs,
-      (4 * this.#spanMs() * bytes) / this.#windowBytes,
-    );
+    const neededMs = Math.ceil((4 * this.#spanMs() * bytes) / this.#windowBytes);
+    const timeoutMs = Math.min(WINDOW.requestMaxMs, Math.max(REPAIR_LIMITS.requestMs, neededMs));
     try {
-      const reply = await send(request, Math.max(REPAIR_LIMITS.requestMs, Math.ceil(timeoutMs)));
+      const reply = await send(request, timeoutMs);
       const tookMs = this.#clock.monotonicMs() - startMs;
       const moved = request.kind === 'apply' ? bytes : repairReplyBytes(reply);
       if (moved > 0) this.#recordBytes = Math.ceil(moved / recordsIn(request, reply));
@@ -160,21 +155,14 @@ export class LinkWindow {
 }
 
 /** Counts the leading records that fit, and at least one. */
-function countWithin(copies: readonly SentCopy[], maxBytes: number): number {
-  if (sentBytes(copies) <= maxBytes) return copies.length;
+function countWithin({ copies }: Apply, maxBytes: number): number {
   let bytes = 0;
-  return Math.max(
-    1,
-    copies.findIndex((copy) => (bytes += sentBytes([copy])) > maxBytes),
-  );
+  const over = copies.findIndex((copy) => (bytes += sentBytes([copy])) > maxBytes);
+  return over < 0 ? copies.length : Math.max(1, over);
 }
 
 function recordsIn(request: RepairRequestBody, reply: RepairReply): number {
   if (request.kind === 'apply') return request.copies.length;
   if (reply.kind === 'fetched') return reply.records.length;
   return reply.kind === 'scanned' ? reply.copies.length : 1;
-}
-
-function full(): KvError {
-  return new KvError('KV_OVERLOADED', 'too many repairs are waiting for the network');
 }

@@ -23,7 +23,6 @@ import { groupsLeft } from './repair-cursor.js';
 import { groupsNow, type RepairGroup } from './repair-groups.js';
 import type { KeptRepairJob } from './repair-job-store.js';
 import type { RepairMetrics } from './repair-metrics.js';
-import { slownessOf } from './repair-pace.js';
 import type { RepairStore } from './repair-store.js';
 import { groupWeights } from './repair-weights.js';
 
@@ -134,7 +133,7 @@ export class RepairJob {
     return {
       ...this.#progress.view(peers.nameOf(ownId)),
       bytesPerSecond: slowest?.bytesPerSecond ?? PACE.repair.max,
-      slowedBy: slownessOf(slowest, (nodeId) => peers.nameOf(nodeId)),
+      slowedBy: this.isRunning ? repairs.pace.slowness(peers, this.#owners) : '',
     };
   }
 

@@ -2,11 +2,7 @@ import { KvError } from '../../core/errors.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { BUDGET, PACE } from '../../core/pace-limits.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
-import type {
-  ClientLoad,
-  RepairRequestBody,
-  RepairReply,
-} from '../../core/repair/repair-messages.js';
+import type { RepairRequestBody, RepairReply } from '../../core/repair/repair-messages.js';
 import { sentBytes } from '../../core/repair/repair-size.js';
 import type { Clock } from '../../env/clock.js';
 import { yieldText } from '../../wording/repair-text.js';
@@ -19,20 +15,13 @@ export interface PaceOfNode {
   /** The share of its time that the node gives to the work. */
   readonly share: number;
   readonly why: string;
-}
-
-/** Describes the throttling, such as `n1 keeps clients waiting`. Empty if no node is throttled. */
-export function slownessOf(
-  pace: PaceOfNode | undefined,
-  nameOf: (nodeId: NodeId) => string,
-): string {
-  return pace && pace.share < BUDGET.throttledBelow ? `${nameOf(pace.nodeId)} ${pace.why}` : '';
+  readonly atMs: number;
 }
 
 /** A node's last reply counts for this long. */
 const KNOWN_MS = 60_000;
-const NONE = { copies: [] } as const;
-const FULL_SPEED = { bytesPerSecond: PACE.repair.max, share: 1, why: '' };
+
+type LoadReply = Extract<RepairReply, { readonly kind: 'applied' | 'scanned' }>;
 
 /** The rate that a share of a node's time pays for, if a page's transport costs as much as its turn. */
 function rateAt(share: number): number {
@@ -46,7 +35,7 @@ function rateAt(share: number): number {
  */
 export class RepairPace {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
-  readonly #nodes = new Map<NodeId, PaceOfNode & { readonly atMs: number }>();
+  readonly #nodes = new Map<NodeId, PaceOfNode>();
   /** When each node without a scheduler has rested enough. */
   readonly #restedMs = new Map<NodeId, number>();
   readonly #hasPlan: () => boolean;
@@ -56,10 +45,19 @@ export class RepairPace {
     this.#clock = clock;
   }
 
-  /** Returns the node with the lowest share. One with clients comes before one without. */
+  /** Returns the node with the lowest share, or undefined if all work at full speed. */
   slowest(nodeIds: Iterable<NodeId> = this.#nodes.keys()): PaceOfNode | undefined {
-    const rankOf = ({ share, why }: PaceOfNode): number => (why === '' ? 2 : share);
-    return Array.from(nodeIds, (id) => this.#of(id)).sort((a, b) => rankOf(a) - rankOf(b))[0];
+    const sinceMs = this.#clock.monotonicMs() - KNOWN_MS;
+    return [...nodeIds]
+      .flatMap((id) => this.#nodes.get(id) ?? [])
+      .filter(({ atMs, why }) => atMs >= sinceMs && why !== '')
+      .sort((a, b) => a.share - b.share)[0];
+  }
+
+  /** Describes the throttling, such as `n1 keeps clients waiting`. Empty if no node is throttled. */
+  slowness(peers: { nameOf(nodeId: NodeId): string }, nodeIds?: Iterable<NodeId>): string {
+    const { nodeId = '', share = 1, why = '' } = this.slowest(nodeIds) ?? {};
+    return share < BUDGET.throttledBelow ? `${peers.nameOf(nodeId)} ${why}` : '';
   }
 
   /**
@@ -79,7 +77,7 @@ export class RepairPace {
         try {
           const reply = await partner.call(request);
           if (reply.kind !== 'applied' && reply.kind !== 'scanned') return reply;
-          const restMs = this.#noteLoad(nodeId, reply.clients, this.#costOf(request, reply));
+          const restMs = this.#noteLoad(nodeId, request, reply);
           if (restMs > 0) await wait(restMs);
           return reply;
         } catch (error) {
@@ -97,38 +95,26 @@ export class RepairPace {
     return { ...partner, call };
   }
 
-  /** The bytes that an exchange counts for. Small records cost by their number. */
-  #costOf(request: RepairRequestBody, reply: RepairReply): number {
-    const { copies } = request.kind === 'apply' ? request : reply.kind === 'scanned' ? reply : NONE;
-    const bytes = Math.max(sentBytes(copies), copies.length * PACE.pages.recordBytes);
-    const isRepair = request.kind === 'apply' && !this.#hasPlan();
-    return isRepair ? bytes * PACE.unscheduled.slowerOutsidePlans : bytes;
-  }
-
   /** Returns how long the driver must pause, because the node's release has no scheduler. */
-  #noteLoad(nodeId: NodeId, { state, pressure, share }: ClientLoad, bytes: number): number {
+  #noteLoad(nodeId: NodeId, request: RepairRequestBody, reply: LoadReply): number {
+    const { state, pressure, share } = reply.clients;
     const why = state === 'none' ? '' : yieldText(state, share);
-    if (share !== undefined) {
-      this.#note(nodeId, { share, why });
-      return 0;
-    }
     const [nowMs, rate] = [this.#clock.monotonicMs(), PACE.unscheduled[state] / pressure];
     const bytesPerSecond = Math.floor(Math.min(rate, PACE.repair.max));
-    this.#note(nodeId, rate === Infinity ? {} : { bytesPerSecond, share: 1 - pressure, why });
+    const unscheduled = rate === Infinity ? {} : { bytesPerSecond, share: 1 - pressure, why };
+    this.#note(nodeId, share === undefined ? unscheduled : { share, why });
+    if (share !== undefined) return 0;
+    const copies = 'copies' in request ? request.copies : 'copies' in reply ? reply.copies : [];
+    // Small records cost by their number.
+    let bytes = Math.max(sentBytes(copies), copies.length * PACE.pages.recordBytes);
+    if (request.kind === 'apply' && !this.#hasPlan()) bytes *= PACE.unscheduled.slowerOutsidePlans;
     const restedMs = Math.max(nowMs, this.#restedMs.get(nodeId) ?? 0) + (1000 * bytes) / rate;
     this.#restedMs.set(nodeId, restedMs);
     return restedMs - nowMs;
   }
 
-  #note(nodeId: NodeId, pace: Partial<PaceOfNode>): void {
-    const { share = 1, why = '', bytesPerSecond = rateAt(share) } = pace;
+  #note(nodeId: NodeId, { share = 1, why = '', bytesPerSecond = rateAt(share) }): void {
     const atMs = this.#clock.monotonicMs();
     this.#nodes.set(nodeId, { nodeId, atMs, bytesPerSecond, share, why });
-  }
-
-  #of(nodeId: NodeId): PaceOfNode {
-    const known = this.#nodes.get(nodeId);
-    const isKnown = known !== undefined && this.#clock.monotonicMs() - known.atMs <= KNOWN_MS;
-    return isKnown ? known : { nodeId, ...FULL_SPEED };
   }
 }

@@ -44,7 +44,7 @@ import type { PurgeEnd, PurgeRequest, PurgeRuns } from './purge-run.js';
 import type { RepairStore } from './repair-store.js';
 import type { RepairTimes } from './repair-times.js';
 import { SlotReader } from './slot-reader.js';
-import { SourceLimit } from './stream-pace.js';
+import { sourceLimit } from './stream-pace.js';
 
 /** The share of a request's time that it may wait, which leaves the rest for reading and replying. */
 const WAITING_SHARE = 0.8;
@@ -102,12 +102,12 @@ export interface RepairReplicaParts extends ContextParts<
 export class RepairReplica {
   readonly #parts: RepairReplicaParts;
   readonly #reader: SlotReader;
-  readonly #source: SourceLimit;
+  readonly #source: ReturnType<typeof sourceLimit>;
 
   constructor(parts: RepairReplicaParts) {
     this.#parts = parts;
     this.#reader = new SlotReader(parts);
-    this.#source = new SourceLimit(parts);
+    this.#source = sourceLimit(parts);
   }
 
   /**
@@ -148,7 +148,7 @@ export class RepairReplica {
         const moves = metadata.current() === fenced ? isMoving : await this.#fence(request, leftMs);
         return await this.#serve(request, leftMs, moves);
       });
-    return await (body.kind === 'scan' ? this.#source.serve(serve) : serve());
+    return await (body.kind === 'scan' ? this.#source(serve) : serve());
   }
 
   /** A copy is urgent if it replaces a lost replica, or if no read waits for this node anyway. */

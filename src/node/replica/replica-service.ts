@@ -114,8 +114,8 @@ export class Replica implements ReplicaService {
 
   handle(request: DataRequest, remainingMs: number, done: Done): void {
     const { clock, background } = this.#parts;
-    const backlogs = isClientWrite(request) ? background?.backlogs : undefined;
-    const waitMs = backlogs === undefined ? 0 : backlogs.admitWrite(Math.max(0, remainingMs / 2));
+    const isPaced = background !== undefined && isClientWrite(request);
+    const waitMs = isPaced ? background.admitWrite(Math.max(0, remainingMs / 2)) : 0;
     if (waitMs === 0) this.#admit(request, remainingMs, done);
     else if (waitMs === undefined) done(UPKEEP_BEHIND);
     else {

@@ -39,7 +39,7 @@ export class Upkeep {
 
   constructor(parts: UpkeepParts) {
     this.#parts = parts;
-    this.#headPace = new UpkeepPacer(parts, PACE.serialHeads, { added: parts.added });
+    this.#headPace = new UpkeepPacer(parts, { added: parts.added, ...PACE.serialHeads });
   }
 
   /** Idempotent. */

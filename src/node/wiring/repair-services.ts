@@ -52,7 +52,7 @@ export function wireRepair(
   const { hints, serial, heal } = parts.data;
   const limit = hashTree.readLimit;
   const added = (): number => store.added.counts.tombstones;
-  const purgePace = new UpkeepPacer(node, PACE.purge, { added });
+  const purgePace = new UpkeepPacer(node, { added, ...PACE.purge });
   const hintWait = new HintWait({
     ...node,
     hintTraffic: {

@@ -1,6 +1,5 @@
 import { expect, it } from 'vitest';
-import { BUDGET, PACE } from '../../../src/core/pace-limits.js';
-import { UPKEEP, type UpkeepPace } from '../../../src/core/upkeep-limits.js';
+import { BUDGET, PACE, UPKEEP, type UpkeepPace } from '../../../src/core/pace-limits.js';
 import { LatencyMeter } from '../../../src/env/latency-meter.js';
 import { pause } from '../../../src/env/pause.js';
 import { UpkeepPacer } from '../../../src/env/upkeep-pacer.js';
@@ -26,7 +25,7 @@ async function workBeside({ perSecond, stepMs, pace = PACE.purge }: Load) {
     budget: () => ({ share: 0.02, leastFactor: 1, clientShare: 0.5 }),
   });
   const count = { added: 0, done: 0, refused: 0 };
-  const pacer = new UpkeepPacer({ clock, background }, pace, { added: () => count.added });
+  const pacer = new UpkeepPacer({ clock, background }, { added: () => count.added, ...pace });
   const stop = new AbortController();
   const working = (async () => {
     while (!stop.signal.aborted)
@@ -41,7 +40,7 @@ async function workBeside({ perSecond, stepMs, pace = PACE.purge }: Load) {
   let growthAtHalf = 0;
   for (let tick = 1; tick <= 1_200; tick++) {
     for (let i = 0; i < perSecond / 10; i++)
-      count[background.backlogs.admitWrite(1_000) === undefined ? 'refused' : 'added'] += 1;
+      count[background.admitWrite(1_000) === undefined ? 'refused' : 'added'] += 1;
     await time.advance(100);
     if (tick === 600) growthAtHalf = count.added - count.done;
   }

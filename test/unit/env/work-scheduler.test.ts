@@ -122,16 +122,18 @@ it('a wait ends at its limit, at an abort, and when the clients leave', async ()
 
 it("a backlog's urgency raises its class's least share, and from a threshold spaces writes", async () => {
   const { time, background } = start(0);
-  const { backlogs } = background;
   const { from, maxGapMs } = BUDGET.slowWrites;
-  let urgency: number = from;
-  backlogs.add({ work: 'expiry', urgency: () => urgency });
-  backlogs.add({ work: 'expiry', urgency: () => 0 });
-  const waits = () => [1, 2, 3, 4].map(() => backlogs.admitWrite(2 * maxGapMs));
+  const backlog: { urgency: number } = { urgency: from };
+  background.urge('expiry', backlog, Infinity);
+  background.urge('expiry', { urgency: 0 }, Infinity);
+  const waits = () => [1, 2, 3, 4].map(() => background.admitWrite(2 * maxGapMs));
   expect(background.shareOf('expiry')).toBe(from * BUDGET.urgentShare);
   expect(waits()).toEqual([0, 0, 0, 0]);
-  urgency = 7;
-  await time.advance(1_000);
+  backlog.urgency = 7;
+  background.urge('expiry', backlog, background.begin().atMs + 1_000);
   expect(background.shareOf('expiry')).toBe(BUDGET.urgentShare);
   expect(waits()).toEqual([0, maxGapMs, 2 * maxGapMs, undefined]);
+  await time.advance(1_000);
+  expect(background.urgencyOf('expiry')).toBe(0);
+  expect(waits()).toEqual([0, 0, 0, 0]);
 });

@@ -73,7 +73,7 @@ export class DrivenPlan {
       tracker: { add: () => undefined, report: () => ({ movedBytes: 0 }) },
       ...common,
       repairs: {
-        pace: { slowest: () => undefined },
+        pace: { slowness: () => '' },
         run: async () => {
           this.maxMoving = Math.max(this.maxMoving, ++started - this.moved);
           if (this.groupMs > 0) await pause(clock, this.groupMs, this.#tasks.signal);

@@ -1,8 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { BUDGET, PACE } from '../../../../src/core/pace-limits.js';
+import { BUDGET, PACE, UPKEEP } from '../../../../src/core/pace-limits.js';
 import { REPAIR_LIMITS } from '../../../../src/core/repair/repair-limits.js';
 import { SLOT_COUNT } from '../../../../src/core/ring/token.js';
-import { UPKEEP } from '../../../../src/core/upkeep-limits.js';
 import { UpkeepPacer } from '../../../../src/env/upkeep-pacer.js';
 import { purgeOf, type PurgeEnd } from '../../../../src/node/repair/purge-run.js';
 import { ReadLimit } from '../../../../src/store/read-limit.js';
@@ -59,7 +58,7 @@ describe('a tombstone purge during repair', () => {
     const { store, clock } = under;
     const { signal } = new AbortController();
     let deletes = 0;
-    const pace = new UpkeepPacer({ clock }, PACE.purge, { added: () => (deletes += 20_000) });
+    const pace = new UpkeepPacer({ clock }, { added: () => (deletes += 20_000), ...PACE.purge });
     const limit = new ReadLimit({ clock }, signal);
     const request = { watermarks: [ALL], after: undefined };
     const purge = purgeOf({ store, clock, limit, pace }, signal)(1, request);
@@ -72,7 +71,7 @@ describe('a tombstone purge during repair', () => {
     const { store, clock } = under;
     const { signal } = new AbortController();
     let deletes = 0;
-    const pace = new UpkeepPacer({ clock }, PACE.purge, { added: () => (deletes += 1_000) });
+    const pace = new UpkeepPacer({ clock }, { added: () => (deletes += 1_000), ...PACE.purge });
     const purge = purgeOf({ store, clock, limit: new ReadLimit({ clock }, signal), pace }, signal);
     const request = { watermarks: [ALL], after: undefined };
     await under.scheduler.settle(purge(1, request), 600_000);

@@ -53,16 +53,16 @@ async function call(request: RepairRequestBody = APPLY, nodeId = 'b'): Promise<v
 
 it('reports the node with the lowest share, until its reply is a minute old', async () => {
   await call(APPLY, 'a');
-  expect(pace.slowest(['a', 'b'])?.why !== '').toBe(false);
+  expect(pace.slowest(['a', 'b'])).toBeUndefined();
   clients = { state: 'late', pressure: 1, share: 0.04 };
   await call(APPLY, 'b');
   expect(pace.slowest()).toMatchObject({ nodeId: 'b', share: 0.04 });
   expect(pace.slowest()?.why).toContain('4%');
-  expect(pace.slowest(['a'])?.bytesPerSecond).toBe(PACE.repair.max);
+  expect(pace.slowest(['a'])).toBeUndefined();
   expect(pace.slowest(['b'])?.bytesPerSecond).toBeLessThan(PACE.repair.max / 4);
-  expect(pace.slowest(['a', 'b'])?.why !== '').toBe(true);
+  expect(pace.slowest(['a', 'b'])?.nodeId).toBe('b');
   nowMs += 60_001;
-  expect(pace.slowest(['a', 'b'])?.why !== '').toBe(false);
+  expect(pace.slowest(['a', 'b'])).toBeUndefined();
 });
 
 it.each<[ClientLoad, number]>([
@@ -97,6 +97,6 @@ describe('a failed repair request', () => {
     refusals = Infinity;
     code = 'KV_READ_TIMEOUT';
     await expect(call()).rejects.toThrow('not now');
-    expect(pace.slowest(['b'])?.why !== '').toBe(true);
+    expect(pace.slowest(['b'])?.nodeId).toBe('b');
   });
 });

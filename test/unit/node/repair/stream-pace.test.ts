@@ -5,13 +5,22 @@ import { REPAIR_LIMITS } from '../../../../src/core/repair/repair-limits.js';
 import { eachTurn } from '../../../../src/host/turn.js';
 import { LinkWindow } from '../../../../src/node/repair/link-window.js';
 import { RepairPace } from '../../../../src/node/repair/repair-pace.js';
-import { SourceLimit, StreamPace } from '../../../../src/node/repair/stream-pace.js';
+import {
+  paceOfPlan,
+  paceOfRepair,
+  sourceLimit,
+  streamLimit,
+} from '../../../../src/node/repair/stream-pace.js';
 import { Scheduler } from '../../../../src/sim/scheduler.js';
 import { SimProcess } from '../../../../src/sim/sim-process.js';
 
 const MIB = 1024 * 1024;
 const ABORT = { signal: new AbortController().signal, checkpoint: () => undefined };
 const FOR_MS = 2_000;
+
+function groupOn(clock: SimProcess) {
+  return { clock, pace: new RepairPace(clock), nodeIds: ['a', 'b'], isFar: false, ...ABORT };
+}
 
 /** Runs `streams` loops for a while, and returns the MiB per second that they passed together. */
 async function rateOf(
@@ -35,15 +44,9 @@ async function rateOf(
 
 it("sixteen streams share the operator's limit", async () => {
   const measured = await rateOf(16, (clock) => {
-    const pace = new StreamPace({
-      ownId: 'own',
-      windowOf: () => new LinkWindow(clock),
-      clock,
-      pace: new RepairPace(clock),
-      limit: () => 64 * MIB,
-    });
-    return async (stream) => {
-      const group = pace.of([`s${stream}`, 'own'], false, ABORT);
+    const limit = streamLimit({ clock }, () => 64 * MIB);
+    return async () => {
+      const group = paceOfPlan(groupOn(clock), limit, new LinkWindow(clock));
       await group.bulkPace(group.pageBytes());
       return group.pageBytes();
     };
@@ -54,8 +57,8 @@ it("sixteen streams share the operator's limit", async () => {
 it('a source serves 256 MiB/s to all receivers together', async () => {
   const page = { kind: 'fetched', records: [new Uint8Array(MIB)] } as const;
   const measured = await rateOf(40, (clock) => {
-    const limit = new SourceLimit({ clock });
-    return () => limit.serve(async () => page).then(() => MIB);
+    const serve = sourceLimit({ clock });
+    return () => serve(async () => page).then(() => MIB);
   });
   expect(measured / 256).toBeCloseTo(1, 1);
 });
@@ -77,18 +80,8 @@ it.each([
     await pace
       .watch('b', { name: 'b', call: async () => reply }, async () => undefined)
       .call({ kind: 'apply', copies: [], drops: [] });
-    const streams = new StreamPace({
-      ownId: 'own',
-      windowOf: () => new LinkWindow(clock),
-      clock,
-      pace,
-      limit: () => MIB,
-    });
-    const group = streams.ofRepair(
-      ['a', 'b'],
-      { rate: MIB, bulkRate: () => 64 * MIB, isFar },
-      ABORT,
-    );
+    const limitOf = (rate: number) => streamLimit({ clock }, () => rate);
+    const group = paceOfRepair({ ...groupOn(clock), pace, isFar }, limitOf(MIB), limitOf(64 * MIB));
     for (const bytes of [group.fetchBytes(), group.pageBytes()])
       expect(bytes <= PACE.pages.turnBytes).toBe(isSmall);
   },
@@ -100,14 +93,7 @@ describe('a node that stores pages more slowly than they arrive', () => {
     const clock = new SimProcess('n0', scheduler);
     const { nearBytes } = REPAIR_LIMITS.window;
     const stored = new LinkWindow(clock, nearBytes);
-    const limit = () => LIMITS.planBytesPerSecond;
-    const pace = new StreamPace({
-      ownId: 'own',
-      windowOf: () => stored,
-      clock,
-      pace: new RepairPace(clock),
-      limit,
-    });
+    const limit = streamLimit({ clock }, () => LIMITS.planBytesPerSecond);
     const copies = [{ dataKey: new Uint8Array(0), record: new Uint8Array(PACE.pages.nearBytes) }];
     const WRITE_MS = 1_000;
     const applied = {
@@ -123,7 +109,7 @@ describe('a node that stores pages more slowly than they arrive', () => {
       const writes = Array.from({ length: pages }, () =>
         store.call({ kind: 'apply', copies, drops: [] }),
       );
-      await pace.of(['source', 'own'], false, ABORT).bulkPace(1);
+      await paceOfPlan(groupOn(clock), limit, stored).bulkPace(1);
       const waitedMs = clock.monotonicMs() - startMs;
       await Promise.all(writes);
       return Math.round(waitedMs / WRITE_MS);
