@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { rmSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { constants, setPriority } from 'node:os';
 import { join } from 'node:path';
@@ -140,7 +140,7 @@ const WORKS: Readonly<Record<string, Work>> = {
         await until(isOver);
       }),
     );
-    rmSync(root, { recursive: true });
+    await rm(root, { recursive: true });
   },
   async compaction(site, measure) {
     const { admin } = site;

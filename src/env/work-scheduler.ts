@@ -58,6 +58,7 @@ class Account {
   spentMs = 0;
   turns = 0;
   askedMs = -Infinity;
+  diskPaidMs = -Infinity;
 }
 
 /** How long a request and its urgency count, and how often waiting work reads the budget again. */
@@ -196,22 +197,23 @@ export class WorkScheduler {
   /**
    * Charges a step with the time for which the event loop was busy meanwhile, less the parts of
    * other steps and of clients. The wait for a core is free, or a least share would buy almost
-   * nothing on a crowded machine. With `usesDisk`, the step's whole duration counts.
+   * nothing on a crowded machine. With `usesDisk`, its duration counts, and an overlap only once.
    */
   charge(work: WorkClass, start: StepStart, usesDisk = false): void {
     const end = this.begin();
     const [tookMs, busyMs] = [end.atMs - start.atMs, end.unpaidMs - start.unpaidMs];
     const { clientShare = 0, onCore = 1 } = this.#parts.budget() ?? {};
-    const clientsMs = tookMs * clientShare;
     // A turn itself runs without interruption, however busy the clients are.
-    const costMs = Math.max(0, Math.min(busyMs, BUDGET.turnMs), busyMs - clientsMs);
+    const costMs = Math.max(0, Math.min(busyMs, BUDGET.turnMs), busyMs - tookMs * clientShare);
     const account = this.#accountOf(work);
     this.#earn();
     const workedMs = start.awaitsOthers === true ? Math.min(costMs, BUDGET.debtMs) : tookMs;
     this.#parts.meter.worked(work === 'admin' ? 'upkeep' : work, end.atMs - workedMs);
     this.#totalMs += costMs;
     account.spentMs += costMs;
-    this.#owe(account, usesDisk ? tookMs : costMs * onCore);
+    const diskMs = Math.min(tookMs, end.atMs - account.diskPaidMs);
+    if (usesDisk) account.diskPaidMs = end.atMs;
+    this.#owe(account, usesDisk ? diskMs : costMs * onCore);
   }
 
   #owe(account: Account, ms: number): void {

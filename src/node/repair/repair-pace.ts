@@ -83,9 +83,8 @@ export class RepairPace {
         } catch (error) {
           if (!(error instanceof KvError)) throw error;
           const isRefused = error.code === 'KV_OVERLOADED';
-          if (isRefused) this.#note(nodeId, { share: 0, why: 'is overloaded' });
-          else if (error.code === 'KV_READ_TIMEOUT')
-            this.#note(nodeId, { share: 0, why: 'is timing out' });
+          const why = isRefused ? 'is overloaded' : 'is timing out';
+          if (isRefused || error.code === 'KV_READ_TIMEOUT') this.#note(nodeId, { share: 0, why });
           const isLast = delayMs > REPAIR_LIMITS.refusedMaxMs || request.kind === 'complete';
           if (!isRefused || isLast) throw error;
           await wait(delayMs);

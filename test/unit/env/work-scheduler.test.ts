@@ -137,3 +137,11 @@ it("a backlog's urgency raises its class's least share, and from a threshold spa
   expect(background.urgencyOf('expiry')).toBe(0);
   expect(waits()).toEqual([0, 0, 0, 0]);
 });
+
+it('steps that use the disk at the same time pay for that time once', async () => {
+  const { time, background } = start(0.5);
+  const lanes = [1, 2, 3, 4].map(() => background.begin());
+  await time.advance(10);
+  for (const lane of lanes) background.charge('backup', lane, true);
+  expect(background.usedMs).toBeCloseTo(10);
+});
