@@ -100,8 +100,9 @@ export class StallDetector {
     // A copy, because a hedge adds attempts and may end some.
     const attempts = this.#attempts.toArray();
     let nextMs = Infinity;
+    // An attempt shows one stall. If its node has replied since, it only waits for other replicas.
     for (const attempt of attempts)
-      if (!attempt.health.isStalled)
+      if (!attempt.health.isStalled && attempt.owner !== undefined)
         nextMs = Math.min(nextMs, checkStall(attempt, nowMs, pausedMs));
     let declined = 0;
     for (const attempt of attempts) {

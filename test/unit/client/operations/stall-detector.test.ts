@@ -39,3 +39,21 @@ describe('the attempts on a stalled node', () => {
     expect(Math.max(...counts)).toBeLessThan(50);
   });
 });
+
+it('a node that has answered a probe does not stall again for the same attempt', async () => {
+  const { process, scheduler, transport } = new ScriptedNodes(() => undefined);
+  const connections = new Connections(transport, process, () => undefined);
+  const detector = new StallDetector(process, connections);
+  const sendTo = (host: string) =>
+    detector.watch(connections.to({ host, port: 1 }), GET, { onStall: () => false }).health;
+  const health = sendTo('n1');
+  await scheduler.advance(1_000);
+  expect(health.isStalled).toBe(true);
+  health.recordReply(process.monotonicMs());
+  sendTo('n2');
+  await scheduler.advance(1_000);
+  expect(health.isStalled).toBe(false);
+  sendTo('n1');
+  await scheduler.advance(1_000);
+  expect(health.isStalled).toBe(true);
+});
