@@ -342,7 +342,8 @@ export class RingOperator {
       checks: 'enabled',
       commit: false,
       dryRun: false,
-      decisions: { acceptsLink: true },
+      // Several staged departures can empty a data centre, which a later join adds again.
+      decisions: { acceptsLink: true, others: 'copy' },
       ...how,
     };
     this.#send(pick(running, this.#random), request);

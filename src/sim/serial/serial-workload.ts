@@ -66,7 +66,8 @@ export class SerialWorkload implements ModeWorkload {
     const { cluster } = this.#parts.world;
     await createNamespace(cluster, this.#hasHome ? { home: 'dc1' } : {});
     const competitors = Array.from({ length: COMPETING_CLIENTS }, (_, i) => {
-      const name = `r${i + 1}`;
+      // With a router's name, a client would share its faults and be judged by its state.
+      const name = `r${(this.#parts.options.routers ?? 0) + i + 1}`;
       return {
         name,
         ...cluster.client(name, { endpoints: [clientAddressOf(`n${i + 1}`)], routing: 'any' }),
