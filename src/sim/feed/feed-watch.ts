@@ -2,11 +2,13 @@ import type { KvClient } from '../../client/client.js';
 import type { Change } from '../../client/feed.js';
 import type { ScanEntry } from '../../client/scan-entry.js';
 import { expected, KvError } from '../../core/errors.js';
+import { expiredFormerly } from '../../core/version/expiry.js';
 import { formatVersion } from '../../core/version/version.js';
 import type { Random } from '../../env/random.js';
 import { crc32c } from '../../stdx/crc32c.js';
 import { newestViewOf } from '../newest-view.js';
 import type { Findings } from '../run/findings.js';
+import { formerExpiryOnDisk } from '../run/watermark-on-disk.js';
 import type { World } from '../run/world.js';
 import { FeedConsumer } from './feed-consumer.js';
 import { GapCauses } from './gap-causes.js';
@@ -118,12 +120,17 @@ export class FeedWatch {
     } catch (thrown) {
       return expected(thrown);
     }
+    const formerMs = Math.max(
+      ...world.cluster.machines().map(({ disk }) => formerExpiryOnDisk(disk)),
+    );
     const differences = new Map<string, string>();
     for (const consumers of this.#copies) {
       const copy = new Map(consumers.flatMap((one) => [...one.copy]));
       for (const key of new Set([...stored.keys(), ...copy.keys()])) {
         const [own, wanted] = [stateOf(copy.get(key)), stored.get(key) ?? stateOf(undefined)];
         const where = `${key} in the copy of ${consumers.map(({ name }) => name).join(' and ')}`;
+        // What expired just before the clocks were set back is swept only when they get there again.
+        if (mode !== 'serial' && stateOf(copy.get(key), formerMs) === wanted) continue;
         if (own !== wanted) differences.set(where, `is ${own}, but a scan finds it ${wanted}`);
       }
     }
@@ -150,10 +157,11 @@ export class FeedWatch {
   }
 }
 
-function stateOf(one: Change | ScanEntry | undefined): string {
+function stateOf(one: Change | ScanEntry | undefined, formerMs = 0): string {
   if (one?.value === undefined || one.version === undefined) return 'absent';
-  const values = one.siblings ?? [{ value: one.value, version: one.version }];
-  return values
-    .map(({ value, version }) => `at ${formatVersion(version)} (${crc32c(value)})`)
-    .join(' and ');
+  const only = { value: one.value, version: one.version, expiresAtMs: one.expiresAtMs };
+  const states = (one.siblings ?? [only])
+    .filter(({ version, expiresAtMs }) => !expiredFormerly(version, expiresAtMs, formerMs))
+    .map(({ value, version }) => `at ${formatVersion(version)} (${crc32c(value)})`);
+  return states.join(' and ') || 'absent';
 }

@@ -16,6 +16,8 @@ const SAMPLE_MS = 250;
 const MOST = 0.75;
 /** A node needs this long to see free space again, or a replica that has long been away. */
 const NOTICE_MS = 5_000;
+/** After a cut this long, nodes must dial each other and hear two heartbeats, which takes seconds. */
+const LONG_CUT_MS = 10_000;
 /** Nodes refuse to work with clocks that are twice this far apart. */
 const CLOCK_MS = 4_000;
 /** Time for every node to learn of a step of a clock. */
@@ -105,6 +107,9 @@ export class AvailabilityWatch {
     const isRetryRefused = error.cause instanceof KvError && isCallersFault(error.cause);
     if (isCallersFault(error) || isRetryRefused) return true;
     if (error.replicas.some(({ state }) => state === 'corrupt')) return true;
+    const before = this.#between(operation.startMs - LONG_CUT_MS, operation.startMs);
+    const cutMs = SAMPLE_MS * before.filter(({ faults }) => faults.some(cutsLinks)).length;
+    if (cutMs >= LONG_CUT_MS && this.#reachableShare(operation, before) === 0) return true;
     const longAgoMs = operation.startMs - NOTICE_MS;
     return this.#reachableShare(operation, this.#between(longAgoMs - 25_000, longAgoMs)) === 0;
   }
@@ -220,4 +225,8 @@ function separates(fault: Fault, a: readonly string[], b: readonly string[]): bo
 
 function cutsDataCentres(fault: Fault): boolean {
   return fault.kind === 'partition' && machinesOf(fault).every(isDc);
+}
+
+function cutsLinks({ kind }: Fault): boolean {
+  return kind === 'partition' || kind === 'clog';
 }

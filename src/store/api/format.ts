@@ -62,6 +62,7 @@ export {
   REPAIR_TIMES,
   repairJobKey,
   repairTimesKey,
+  FORMER_EXPIRED_KEY,
   seal,
   sealU48,
   unseal,
