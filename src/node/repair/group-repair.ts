@@ -7,6 +7,7 @@ import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import { forgottenBy, isDeclaredDead } from '../../core/rebalance/forgotten.js';
 import { streamRateOf } from '../../core/rebalance/plan-entries.js';
+import { healingPlan } from '../../core/rebalance/topology-plan.js';
 import { forgottenAgeMs, GRACE_CHANGE_MS } from '../../core/repair/forgotten-age.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { RepairRequestBody, RepairReply } from '../../core/repair/repair-messages.js';
@@ -235,7 +236,11 @@ export class GroupRepairs {
       (nodeId, at) => counts(begun[at]!) || group.gainers?.includes(nodeId) === true,
     );
     if (isEnough?.(intact) !== false) return;
-    const otherwise = areDead ? 'remove it with --forget' : 'remove it';
+    // A plain removal is refused for a node that healing is already removing.
+    const isHealed = (nodeId: NodeId): boolean =>
+      healingPlan(view.metadata) !== undefined &&
+      memberOf(view.metadata, nodeId)?.state === 'leaving';
+    const otherwise = areDead || absent.every(isHealed) ? 'remove it with --forget' : 'remove it';
     throw new KvError(
       'KV_NOT_READY',
       `an owner lost data while another is down (${this.#describeAbsent(group, queried)}): bring that one back, or ${otherwise}`,

@@ -56,8 +56,12 @@ export class HealDrill {
   async finish(): Promise<void> {
     const { world, findings, ring } = this.#parts;
     if (await world.cluster.scheduler.reached(() => this.#isOver, END_MS)) return;
-    const [shown] = world.cluster.running().flatMap(({ node }) => node.plan().healing ?? []);
+    const plans = world.cluster.running().map(({ node }) => node.plan());
+    const [shown] = plans.flatMap(({ healing }) => healing ?? []);
+    // An owner may lose data after the plan has begun. Only an operator may give writes up.
+    const needsOperator = plans.some(({ waitsFor }) => /lost data .* --forget/.test(waitsFor));
     if (shown?.reason !== undefined) ring.count(`heal-blocked-${shown.reason}`);
+    else if (needsOperator) ring.count('heal-blocked-recovering');
     else findings.add('not-converged', `healing has not ended: ${shown?.message ?? 'it is off'}`);
     this.#end();
   }

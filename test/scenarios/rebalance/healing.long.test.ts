@@ -158,7 +158,9 @@ describe('healing', () => {
     cluster.acceptingLoss.add('n4');
     await cluster.start('n4');
     await pass(2 * AFTER_MS);
-    expect((await status()).plan?.waitsFor).toContain('an owner lost data');
+    expect((await status()).plan?.waitsFor).toMatch(/an owner lost data.*remove it with --forget/);
+    await cluster.change('n1', { action: 'forget', node: 'n5' }, { commit: true });
+    await cluster.planEnds();
   });
 
   it('does nothing while it is off, but a long outage suggests it', async () => {

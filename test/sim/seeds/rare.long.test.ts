@@ -10,6 +10,7 @@ it.each<[string, number, Partial<SimOptions>]>([
     81496891,
     { mode: 'siblings', routers: 2, feed: true },
   ],
+  ['an owner loses data while healing runs', 1341976, { minutes: 5, heal: true }],
 ])('no rule breaks if %s', async (_, seed, options) => {
   expect(brokenRules(await runSeed(seed, options))).toEqual([]);
 });
