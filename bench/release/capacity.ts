@@ -1,3 +1,5 @@
+import { GOAL_P99_MS } from '../../src/cli/bench/rate-search.js';
+import { casesOf } from './headlines.js';
 import { count, duration, number, paragraphs, rounded, table } from './markdown.js';
 import { finished, rowsWith, rowWith, type Results } from './results.js';
 
@@ -27,10 +29,14 @@ const REMOVAL_BYTES = [182e9, 420e9];
 /** The passages that are computed from the figures. */
 export const CAPACITY = { machines: () => count(MACHINES), sizes, nodes, times };
 
-/** The writes and reads a second that one node served as a replica. */
+/** The writes and reads a second that one node served as a replica, or zeros if it missed the target. */
 function ratesOf(results: Results): readonly [writes: number, reads: number] {
-  const held = rowWith(finished(results, 'core'), 'store', 'kv');
-  return [number(held.writes), number(held.reads)];
+  const run = finished(results, 'core');
+  const load = rowWith(run, 'writes');
+  const p99s = casesOf(results, 'core')[0]?.p99s ?? [];
+  const isQuick = p99s.length > 0 && Math.max(...p99s) < GOAL_P99_MS;
+  const isHeld = isQuick && number(rowWith(run, 'rounds', 'all').failed) === 0;
+  return isHeld ? [number(load.writes), number(load.reads)] : [0, 0];
 }
 
 /** Half of a machine's memory is left to the page cache. */
@@ -56,7 +62,7 @@ function sizes(results: Results): string {
   );
 }
 
-/** The nodes that serve the example's load, or undefined if the measured one held no rate. */
+/** The nodes that serve the example's load, or undefined if the measured one missed the target. */
 export function nodesNeeded(results: Results): number | undefined {
   const [writes, reads] = ratesOf(results);
   if (writes === 0) return undefined;
@@ -67,7 +73,7 @@ function nodes(results: Results): string {
   const [writes, reads] = ratesOf(results);
   const needed = nodesNeeded(results);
   if (needed === undefined)
-    return 'The measured node held no rate with a p99 below 10 ms, so the number of nodes for this load is not known.';
+    return 'The measured node did not hold its rate with a p99 below 10 ms, so the number of nodes for this load is not known.';
   const perMachine = Math.ceil(needed / MACHINES);
   const members = perMachine * MACHINES;
   const records = EXAMPLE.records / members;
@@ -105,6 +111,12 @@ function times(results: Results): string {
     const rate = `[${secondsPerGB} CPU seconds a GB](../benchmarks.md#backup-and-restore)`;
     return row(task, rate, (secondsPerGB * MACHINE.bytes) / 1e9);
   };
+  const loaded = casesOf(results, 'plans').flatMap(({ name, report }) => {
+    if (name !== 'join' || report === undefined) return [];
+    const rate = number(report.workMBPerSecond);
+    const link = `[${rounded(rate)} MB/s](../benchmarks.md#during-other-work)`;
+    return [row('The same, under the design load', link, MACHINE.bytes / 1e6 / rate)];
+  });
   const removal = REMOVAL_BYTES.map((bytes) => duration(bytes / moved)).join(' to ');
   return paragraphs(
     table('Task | Rate of a node (M) | One node a machine | Four nodes a machine', [
@@ -113,6 +125,7 @@ function times(results: Results): string {
         `[${rounded(moved / 1e6)} MB/s](../benchmarks.md#filling-an-empty-node)`,
         MACHINE.bytes / moved,
       ),
+      ...loaded,
       byNode('Restore by node, on one core', 'load s/GB'),
       byNode('The same, if only the main thread limits it', 'main thread s/GB'),
       row(

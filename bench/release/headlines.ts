@@ -28,6 +28,7 @@ export const HEADLINES = {
   conditions,
   latency,
   work,
+  core,
   availability,
   soak,
 };
@@ -53,7 +54,7 @@ function conditions(results: Results): string {
 }
 
 /** The p99 of the writes and of the reads in some rounds of a case. */
-export function p99sOf({ rows }: Report, rounds: 'counted' | 'all' | 'floor'): readonly number[] {
+function p99sOf({ rows }: Report, rounds: 'counted' | 'all' | 'floor'): readonly number[] {
   return ['write', 'read'].map((operation) =>
     number(rows.find((row) => row.rounds === rounds && row.operation === operation)?.p99Ms),
   );
@@ -123,6 +124,18 @@ function work(results: Results): string {
     [report.workMBPerSecond, report.ownCoreP99Ms].map((one) =>
       one === undefined ? '' : rounded(one),
     ),
+  );
+}
+
+function core(results: Results): string {
+  const load = rowWith(finished(results, 'core'), 'writes');
+  const headings = 'rounds below 10 ms: | CPU for an operation, µs: | of the floor:';
+  return paragraphs(
+    `The load was ${count(load.writes)} writes and ${count(load.reads)} reads a second.`,
+    casesTable(casesOf(results, 'core'), headings, (report) => [
+      `${count(report.roundsBelowGoal)} of ${count(report.counted)}`,
+      ...[report.nodeUs, report.floorUs].map(count),
+    ]),
   );
 }
 

@@ -4,6 +4,7 @@ import { closeSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { availableParallelism, cpus, totalmem, type } from 'node:os';
 import { delimiter, join, resolve } from 'node:path';
 import { ROOT } from '../../test/support/processes/staged-process.js';
+import { findCassandra } from '../requests/peers/cassandra.js';
 import { defaultEnvironment } from '../support/real-cluster.js';
 import { fileOf } from '../benchmarks.js';
 import type { Figure } from './plan.js';
@@ -16,11 +17,16 @@ const GRACE_MS = 30_000;
 const withTools = (list: string | undefined, ...folders: readonly string[]): string =>
   [list ?? [], folders.map((folder) => join(ROOT, '.cache', folder))].flat().join(delimiter);
 
-/** It also finds etcd, Valkey and ioredis where the scripts that install the tests' tools put them. */
+/** It also finds the other stores and their clients where the scripts that install them put them. */
 const ENV = {
   ...defaultEnvironment(),
   PATH: withTools(process.env.PATH, 'kubernetes/bin', 'redis-tools/conda/bin'),
-  NODE_PATH: withTools(process.env.NODE_PATH, 'redis-tools/js/node_modules'),
+  NODE_PATH: withTools(
+    process.env.NODE_PATH,
+    'redis-tools/js/node_modules',
+    'cassandra/node_modules',
+  ),
+  CASSANDRA_HOME: process.env.CASSANDRA_HOME ?? join(ROOT, '.cache/cassandra'),
 };
 
 const git = (...args: readonly string[]): string =>
@@ -51,6 +57,7 @@ export function requireCommitted(): void {
 /** Throws if a program is missing. */
 export function versionsOf({ programs = [] }: Figure): readonly string[] {
   return programs.map((program) => {
+    if (program === 'cassandra') return `Cassandra ${findCassandra(ENV.CASSANDRA_HOME).version}`;
     const { error, stdout } = spawnSync(program, ['--version'], { env: ENV, encoding: 'utf8' });
     if (error !== undefined)
       throw new Error(`${program} is not on the PATH; install it, or choose figures with --only`);

@@ -27,15 +27,16 @@ export const FIGURES = {
   availability: { command: 'availability --feed --calls 400000', minutes: 16.5 },
   soak: { command: 'soak --minutes 60', minutes: 61.5 },
   scale: { command: 'scale --keys 2000000 --rounds 1 --rebuild', minutes: 5 },
-  core: { command: 'node-share --minutes 0.33 --search-round 5 --data 256MiB', minutes: 3.5 },
+  core: { command: 'node-share --share 0.25 --floor-round 2 --data 256MiB', minutes: 6.5 },
   refill: { command: 'refill --only join --cold --keys 200000', minutes: 3.5 },
   restore: { command: 'restore-by-node --merge', minutes: 2.5 },
   // With the default gossip interval, 48 nodes leave two cores no time for a plan.
   members: { command: 'many-nodes --gossip-ms 3000 --rate 10 --keys 300', minutes: 14 },
   peers: {
-    command: 'peers --only kv,etcd,valkey --seconds 2 --warm-up 5 --keys 10000',
-    minutes: 3.5,
-    programs: ['etcd', 'valkey-server'],
+    // Java needs the long warm-up to compile Cassandra.
+    command: 'peers --seconds 3 --warm-up 30 --keys 10000',
+    minutes: 15,
+    programs: ['etcd', 'valkey-server', 'cassandra'],
   },
   redis: { command: 'redis --rounds 3', minutes: 1.5, programs: ['valkey-server'] },
   feed: { command: 'changes --only delay,backlog --pairs 4 --backlog 30000', minutes: 1.5 },

@@ -1,11 +1,9 @@
 import { latencyPlot, RATES, type Point } from '../requests/peers/latency-plot.js';
-import { p99sOf } from './headlines.js';
 import { count, failures, number, paragraphs, rounded, source, table, text } from './markdown.js';
 import { finished, rowsWith, rowWith, type Results } from './results.js';
 
 /** The passages that each show one benchmark. */
 export const TABLES = {
-  core,
   compression,
   peers,
   paused,
@@ -16,30 +14,6 @@ export const TABLES = {
   refill,
   members,
 };
-
-function core(results: Results): string {
-  const run = finished(results, 'core');
-  const steady = run.reports.find((report) => report.case === 'steady');
-  if (steady === undefined) throw new Error(`"${run.command}" lacks the case steady`);
-  const rows = (
-    [
-      ['kv', steady.nodeUs, 'all'],
-      ['floor', steady.floorUs, 'floor'],
-    ] as const
-  ).map(([store, us, rounds]) => {
-    const { writes, reads } = rowWith(run, 'store', store);
-    const rate = number(writes) + number(reads);
-    const highest = rate > 0 ? `${count(rate)} a second` : 'none';
-    return [store, `${count(us)} µs`, ...p99sOf(steady, rounds).map(rounded), highest];
-  });
-  return paragraphs(
-    table(
-      'server | CPU for an operation: | write p99 ms: | read p99 ms: | highest rate with a p99 below 10 ms:',
-      rows,
-    ),
-    `${failures([rowWith(run, 'rounds', 'all').failed])} ${source(run)}`,
-  );
-}
 
 function compression(results: Results): string {
   const run = finished(results, 'compression');
@@ -66,7 +40,7 @@ function peers(results: Results): string {
   ]);
   return paragraphs(
     table(['operation', ...stores.map((store) => `${store}:`)].join(' | '), rows),
-    `${failures(all.map(({ failed }) => failed))} The versions were ${run.versions.join(' and ')}.\n${source(run)}`,
+    `${failures(all.map(({ failed }) => failed))} The versions were ${new Intl.ListFormat('en-GB').format(run.versions)}.\n${source(run)}`,
   );
 }
 

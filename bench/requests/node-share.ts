@@ -11,7 +11,7 @@ import { needProgram } from './peers/contender.js';
  *
  * It takes the options of `mission`, with these defaults.
  */
-const DEFAULTS = '--case steady,search --minutes 2 --writes 1000 --reads 3333 --connections 32';
+const DEFAULTS = '--minutes 5 --writes 1000 --reads 3333 --connections 32';
 
 /** The first two cores on which this process may run. */
 function twoCores(): readonly [number, number] {

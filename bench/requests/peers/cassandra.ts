@@ -48,16 +48,21 @@ const LOGBACK = `<configuration>
   <root level="INFO"><appender-ref ref="out"/></root>
 </configuration>`;
 
+/** @throws NotInstalled */
+export function findCassandra(home: string): Record<'lib' | 'agent' | 'version', string> {
+  const lib = resolve(home, 'lib');
+  const jars = existsSync(lib) ? readdirSync(lib) : [];
+  const agent = jars.find((name) => name.startsWith('jamm-'));
+  const version = /(?:apache-cassandra|cassandra-all)-(\d+\.\d+\.\d+)/.exec(jars.join())?.[1];
+  if (agent !== undefined && version !== undefined) return { lib, agent, version };
+  throw new NotInstalled(
+    'Cassandra was not found; unpack Apache Cassandra 5.0 and set CASSANDRA_HOME to it',
+  );
+}
+
 /** Three Cassandra nodes at RF 3 and QUORUM. Like kv, a node syncs a write before it acknowledges it. */
 export async function startCassandra(): Promise<Contender> {
-  const lib = resolve(process.env.CASSANDRA_HOME ?? '', 'lib');
-  const agent = existsSync(lib)
-    ? readdirSync(lib).find((name) => name.startsWith('jamm-'))
-    : undefined;
-  if (agent === undefined)
-    throw new NotInstalled(
-      'Cassandra was not found; unpack Apache Cassandra 5.0 and set CASSANDRA_HOME to it',
-    );
+  const { lib, agent } = findCassandra(process.env.CASSANDRA_HOME ?? '');
   needProgram('java', 'install Java 17');
   const driver = needPackage('cassandra-driver') as Driver;
   const servers = new Servers();

@@ -36,6 +36,12 @@ function caseOf(name: string, p99Ms: number, noResult?: string): Report {
   return { case: name, noResult, rows };
 }
 
+function coreOf(writes: number, reads: number, other: Partial<Report> = {}): Run {
+  const steady = { case: 'steady', medianWriteP99Ms: 9, medianReadP99Ms: 5 };
+  const rows = [{ rounds: 'all', failed: 0 }];
+  return runOf([{ rows: [{ writes, reads }] }, { ...steady, rows, ...other }]);
+}
+
 const measured = JSON.parse(textOf(RESULTS_PATH)) as Results;
 const marked = (name: string): string => `<!-- figures: ${name} -->old<!-- end -->`;
 const written = (name: string, results: Results) => rewrite('page.md', marked(name), results);
@@ -64,7 +70,7 @@ describe('the figures of a release', () => {
   });
 
   it('give the machines and the load of common sizes', () => {
-    const core = runOf([{ rows: [{ store: 'kv', writes: 300, reads: 1_000 }] }]);
+    const core = coreOf(300, 1_000);
     const table = written('sizes', { core }).after.replaceAll(' ', '');
     expect(table).toContain('|1TB|3|2TB|4GB|300|1,500|');
     expect(table).toContain('|10TB|12|4TB|7GB|1,200|6,000|');
@@ -72,10 +78,17 @@ describe('the figures of a release', () => {
 
   it('size the cluster by the rate that one node held', () => {
     const nodesFor = (writes: number, reads: number): string =>
-      written('nodes', { core: runOf([{ rows: [{ store: 'kv', writes, reads }] }]) }).after;
+      written('nodes', { core: coreOf(writes, reads) }).after;
     expect(nodesFor(217, 723).replaceAll(' ', '')).toContain('|462|3|6|1,386|6|24,000|');
     expect(nodesFor(30, 100)).toContain('needs faster cores');
-    expect(nodesFor(0, 0)).toContain('not known');
+  });
+
+  it.each([
+    { medianWriteP99Ms: 10 },
+    { noResult: 'noise' },
+    { rows: [{ rounds: 'all', failed: 1 }] },
+  ])('size no cluster by a rate that the node did not hold: %j', (flaw) => {
+    expect(written('nodes', { core: coreOf(217, 723, flaw) }).after).toContain('not known');
   });
 
   const goalOf = (goal: string, results: Results): readonly string[] | undefined =>
