@@ -65,9 +65,11 @@ function duringWork(results: Results): [measured: string, met: string] {
   const delay =
     own.length === 0 ? '' : `; a node with its own cores adds ${rounded(Math.max(...own))} ms`;
   const isMet = Math.max(...p99s) < GOAL_P99_MS;
-  const isWhole = cases.every(({ report }) => report !== undefined);
+  const missing = cases.filter(({ report }) => report === undefined).map(({ name }) => name);
+  const isWhole = missing.length === 0;
+  const gap = isWhole ? '' : `, with no result for ${missing.join(', ')}`;
   return [
-    `Up to ${rounded(Math.max(...p99s))} ms${delay}`,
+    `Up to ${rounded(Math.max(...p99s))} ms${gap}${delay}`,
     isMet && !isWhole ? NOT_SHOWN : verdictOf(isMet),
   ];
 }

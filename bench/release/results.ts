@@ -36,15 +36,21 @@ export function readResults(path: string): Results {
   return existsSync(path) ? (JSON.parse(readFileSync(path, 'utf8')) as Results) : {};
 }
 
-/** Adds a run to the file. One that lacks a result never replaces a whole run of its release. */
+/** Adds a run to the file. One that lacks a result never replaces a fuller run of its release. */
 export function record(path: string, name: FigureName, run: Run): void {
   const results = readResults(path);
-  if (!isWhole(run) && isCurrent(results[name], run.release)) return;
+  const last = results[name];
+  const isLess = last?.release === run.release && (isWhole(last) || usable(last) > usable(run));
+  if (!isWhole(run) && isLess) return;
   const json = JSON.stringify({ ...results, [name]: run }, undefined, 2);
   // A row takes one line.
   const compact = json.replaceAll(/\n {12,}|\n {10}(?=\})/g, ' ');
   writeFileSync(`${path}.new`, `${compact}\n`);
   renameSync(`${path}.new`, path);
+}
+
+function usable({ reports }: Run): number {
+  return reports.filter(({ noResult }) => noResult === undefined).length;
 }
 
 /** Whether every case of a run has a result. */

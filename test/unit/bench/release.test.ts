@@ -101,8 +101,8 @@ describe('the figures of a release', () => {
   it.each([
     [[9.97, 2], undefined, ['Up to 9.97 ms', 'yes']],
     [[10, 2], undefined, ['Up to 10 ms', '**no**']],
-    [[9, 2], 'no work', ['Up to 9.0 ms', 'not shown']],
-    [[37, 2], 'no work', ['Up to 37 ms', '**no**']],
+    [[9, 2], 'no work', ['Up to 9.0 ms, with no result for join', 'not shown']],
+    [[37, 2], 'no work', ['Up to 37 ms, with no result for join', '**no**']],
   ])(
     'call a goal met only if every case counted and stayed below it: %j, %s',
     (p99s, flaw, cells) => {
@@ -152,6 +152,9 @@ describe('a run', () => {
     record(path, 'soak', run);
     record(path, 'steady', runOf([], { isFinished: false }));
     record(path, 'steady', runOf([caseOf('steady', 50, 'noise')]));
-    expect(readResults(path)).toEqual({ steady: run, soak: run });
+    const plans = runOf([caseOf('join', 5), caseOf('decommission', 50, 'noise')]);
+    record(path, 'plans', plans);
+    record(path, 'plans', runOf([caseOf('join', 50, 'noise')]));
+    expect(readResults(path)).toEqual({ steady: run, soak: run, plans });
   });
 });
