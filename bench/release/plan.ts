@@ -17,12 +17,12 @@ export const FIGURES = {
     minutes: 6,
   },
   work: {
-    command: `${MISSION} --own-core --case scan,backup,restart,repair --minutes 0.5 --round 10 --repeats 2 --data 256MiB`,
-    minutes: 6.5,
+    command: `${MISSION} --own-core --case scan,backup,restart,repair --minutes 1 --round 10 --repeats 2 --data 256MiB`,
+    minutes: 10,
   },
   plans: {
-    command: `${MISSION} --own-core --case join,decommission --minutes 0.3 --round 6 --data 1GiB`,
-    minutes: 4.5,
+    command: `${MISSION} --own-core --case join,decommission --minutes 0.5 --round 6 --data 1GiB`,
+    minutes: 6,
   },
   availability: { command: 'availability --feed --calls 400000', minutes: 16.5 },
   soak: { command: 'soak --minutes 60', minutes: 61.5 },

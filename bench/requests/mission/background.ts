@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { mkdirSync, rmSync } from 'node:fs';
 import { resolve } from 'node:path';
@@ -14,6 +15,8 @@ import { askAll, leadIn, roundsOf, until, warmUp, type Stage } from './rounds.js
 
 const POLL_MS = 1_000;
 const LEAD_IN_MS = 1_000;
+const SETTLE_MS = 10_000;
+const SYNC_TIMEOUT_MS = 60_000;
 /** The most data that a node misses at once. It is below the limit for one node's hints. */
 const MISSED_BYTES_MAX = 768 * 1024 * 1024;
 const OVERWRITES_PER_STEP = 200;
@@ -22,6 +25,8 @@ const RECORD_BYTES = 48;
 
 /** Work that runs beside kv's rounds. It stops for the floor's, or kv would decide which count. */
 interface Background {
+  /** Whether it loads the disk so much that the hypervisor takes CPU time for it. */
+  readonly movesData?: boolean;
   start(): Promise<void> | void;
   /** Keeps the work going, and returns a counter of its bytes. */
   poll(): Promise<number>;
@@ -32,25 +37,30 @@ interface Background {
 async function during(stage: Stage, work: Background): Promise<Result> {
   /** The bytes of work in each second of each round. */
   const worked: number[][] = [];
-  const rounds = await roundsOf(stage, stage.options.rounds, async (measure) => {
-    await work.start();
-    const first = await work.poll();
-    let bytes = first;
-    leadIn(stage);
-    await sleep(LEAD_IN_MS);
-    await until('the background work', async () => (bytes = await work.poll()) > first);
-    const measuring = measure(stage.options.roundMs);
-    const workBytes: number[] = [];
-    for (let isOver = false; !isOver;) {
-      isOver = (await Promise.race([measuring, sleep(POLL_MS)])) !== undefined;
-      const before = bytes;
-      bytes = await work.poll();
-      workBytes.push(bytes - before);
-    }
-    await work.stop?.();
-    worked.push(workBytes);
-    return await measuring;
-  });
+  const rounds = await roundsOf(
+    stage,
+    stage.options.rounds,
+    async (measure) => {
+      await work.start();
+      const first = await work.poll();
+      let bytes = first;
+      leadIn(stage);
+      await sleep(LEAD_IN_MS);
+      await until('the background work', async () => (bytes = await work.poll()) > first);
+      const measuring = measure(stage.options.roundMs);
+      const workBytes: number[] = [];
+      for (let isOver = false; !isOver;) {
+        isOver = (await Promise.race([measuring, sleep(POLL_MS)])) !== undefined;
+        const before = bytes;
+        bytes = await work.poll();
+        workBytes.push(bytes - before);
+      }
+      await work.stop?.();
+      worked.push(workBytes);
+      return await measuring;
+    },
+    work,
+  );
   const megabytes = (all: number[]): number => all.reduce((sum, bytes) => sum + bytes, 0) / 1e6;
   const seconds = worked.flat();
   const facts = {
@@ -60,6 +70,13 @@ async function during(stage: Stage, work: Background): Promise<Result> {
     busySecondsPercent: (100 * seconds.filter((bytes) => bytes > 0).length) / seconds.length,
   };
   return { rounds, facts, flaw: facts.leastMBInARound > 0 ? undefined : 'a round had no work' };
+}
+
+/** Lets the disk finish the writes and deletions of stopped work, which would delay the floor. */
+async function settle(): Promise<void> {
+  execFileSync('sync', ['--file-system', SCRATCH], { timeout: SYNC_TIMEOUT_MS });
+  // A virtual machine can still stall for some seconds after a large deletion, with an idle disk.
+  await sleep(SETTLE_MS);
 }
 
 /**
@@ -169,6 +186,7 @@ async function duringPlans(stage: Stage, kind: 'join' | 'decommission'): Promise
   await finish();
   let [bytes, lastTotal] = [0, 0];
   return await during(stage, {
+    movesData: true,
     async start() {
       if (!(await steer('resume'))) await begin(kind);
       lastTotal = await totalBytes();
@@ -180,6 +198,7 @@ async function duringPlans(stage: Stage, kind: 'join' | 'decommission'): Promise
     },
     async stop() {
       await steer('pause');
+      await settle();
     },
   });
 }
@@ -219,6 +238,7 @@ export function backup(stage: Stage): Promise<Result> {
         return all.every((one) => one?.running === undefined && one?.job?.state !== 'running');
       });
       rmSync(root, { recursive: true });
+      await settle();
     },
   });
 }

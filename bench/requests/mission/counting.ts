@@ -5,12 +5,14 @@ const FLOOR_P99_MAX_MS = 10;
 export interface Conditions {
   /** The share of CPU time that the hypervisor withheld during the round. */
   readonly steal: number;
+  /** That share in the floor's rounds. It replaces `steal` where kv's own work may cause steal. */
+  readonly floorSteal?: number;
   /** The p99 of the floor's writes and reads, in its rounds before and after. */
   readonly floorP99Ms: readonly number[];
 }
 
-export function counts({ steal, floorP99Ms }: Conditions): boolean {
-  return steal < STEAL_MAX && floorP99Ms.every((ms) => ms < FLOOR_P99_MAX_MS);
+export function counts({ steal, floorSteal, floorP99Ms }: Conditions): boolean {
+  return (floorSteal ?? steal) < STEAL_MAX && floorP99Ms.every((ms) => ms < FLOOR_P99_MAX_MS);
 }
 
 /** A result needs at least half of the rounds. */

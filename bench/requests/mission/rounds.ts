@@ -67,6 +67,7 @@ export async function roundsOf(
   { kv, floor, options }: Stage,
   count: number,
   run: (measureFor: (durationMs: number) => Promise<Measured>) => Promise<Measured>,
+  { movesData = false } = {},
 ): Promise<Round[]> {
   const { load, floorMs } = options;
   const floorRound = async (): Promise<Measured[]> =>
@@ -77,9 +78,15 @@ export async function roundsOf(
     const before = rounds.at(-1)?.floors.slice(1) ?? (await floorRound());
     const own = await run((durationMs) => measure(kv, { durationMs, ...load }));
     const floors = [...before, ...(await floorRound())];
-    const round = { floors, floorP99Ms: floors.map((one) => Math.max(...p99sOf(one))), ...own };
+    const floorSteal = floors.reduce((sum, { steal }) => sum + steal / floors.length, 0);
+    const round = {
+      floors,
+      floorP99Ms: floors.map((one) => Math.max(...p99sOf(one))),
+      ...(movesData && floors.length > 0 && { floorSteal }),
+      ...own,
+    };
     process.stderr.write(
-      `  ${rounds.push(round)} of ${count}: write/read p99 ${listed(p99sOf(own))} ms, floor before/after ${listed(round.floorP99Ms)} ms, steal ${(100 * own.steal).toFixed(1)} %, ${own.fullCollections} full collections of the client, ${counts(round) ? 'counts' : 'does not count'}\n`,
+      `  ${rounds.push(round)} of ${count}: write/read p99 ${listed(p99sOf(own))} ms, floor before/after ${listed(round.floorP99Ms)} ms, steal of kv/floor ${listed([100 * own.steal, 100 * floorSteal])} %, ${own.fullCollections} full collections of the client, ${counts(round) ? 'counts' : 'does not count'}\n`,
     );
   }
   return rounds;

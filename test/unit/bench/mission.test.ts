@@ -12,6 +12,11 @@ describe('a round of the mission benchmark', () => {
   ])('with a steal of %d and a floor of %j ms counts: %s', (steal, floorP99Ms, expected) => {
     expect(counts({ steal, floorP99Ms })).toBe(expected);
   });
+
+  it('is judged by the steal around it if its own work causes steal', () => {
+    expect(counts({ steal: 0.04, floorSteal: 0, floorP99Ms: [5, 5] })).toBe(true);
+    expect(counts({ steal: 0, floorSteal: 0.01, floorP99Ms: [5, 5] })).toBe(false);
+  });
 });
 
 describe('a case of the mission benchmark', () => {
