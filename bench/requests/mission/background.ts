@@ -37,30 +37,26 @@ interface Background {
 async function during(stage: Stage, work: Background): Promise<Result> {
   /** The bytes of work in each second of each round. */
   const worked: number[][] = [];
-  const rounds = await roundsOf(
-    stage,
-    stage.options.rounds,
-    async (measure) => {
-      await work.start();
-      const first = await work.poll();
-      let bytes = first;
-      leadIn(stage);
-      await sleep(LEAD_IN_MS);
-      await until('the background work', async () => (bytes = await work.poll()) > first);
-      const measuring = measure(stage.options.roundMs);
-      const workBytes: number[] = [];
-      for (let isOver = false; !isOver;) {
-        isOver = (await Promise.race([measuring, sleep(POLL_MS)])) !== undefined;
-        const before = bytes;
-        bytes = await work.poll();
-        workBytes.push(bytes - before);
-      }
-      await work.stop?.();
-      worked.push(workBytes);
-      return await measuring;
-    },
-    work,
-  );
+  const working = { ...stage, movesData: work.movesData ?? false };
+  const rounds = await roundsOf(working, stage.options.rounds, async (measure) => {
+    await work.start();
+    const first = await work.poll();
+    let bytes = first;
+    leadIn(stage);
+    await sleep(LEAD_IN_MS);
+    await until('the background work', async () => (bytes = await work.poll()) > first);
+    const measuring = measure(stage.options.roundMs);
+    const workBytes: number[] = [];
+    for (let isOver = false; !isOver;) {
+      isOver = (await Promise.race([measuring, sleep(POLL_MS)])) !== undefined;
+      const before = bytes;
+      bytes = await work.poll();
+      workBytes.push(bytes - before);
+    }
+    await work.stop?.();
+    worked.push(workBytes);
+    return await measuring;
+  });
   const megabytes = (all: number[]): number => all.reduce((sum, bytes) => sum + bytes, 0) / 1e6;
   const seconds = worked.flat();
   const facts = {

@@ -64,10 +64,9 @@ export function p99sOf({ tally }: Measured): number[] {
 
 /** Runs `count` rounds of kv, each between two of the floor. */
 export async function roundsOf(
-  { kv, floor, options }: Stage,
+  { kv, floor, options, movesData = false }: Stage & { readonly movesData?: boolean },
   count: number,
   run: (measureFor: (durationMs: number) => Promise<Measured>) => Promise<Measured>,
-  { movesData = false } = {},
 ): Promise<Round[]> {
   const { load, floorMs } = options;
   const floorRound = async (): Promise<Measured[]> =>
