@@ -33,9 +33,8 @@ export const FIGURES = {
   // With the default gossip interval, 48 nodes leave two cores no time for a plan.
   members: { command: 'many-nodes --gossip-ms 3000 --rate 10 --keys 300', minutes: 14 },
   peers: {
-    // Java needs the long warm-up to compile Cassandra.
-    command: 'peers --seconds 3 --warm-up 30 --keys 10000',
-    minutes: 15,
+    command: 'peers --seconds 15 --warm-up 10 --keys 10000',
+    minutes: 24,
     programs: ['etcd', 'valkey-server', 'cassandra'],
   },
   redis: { command: 'redis --rounds 3', minutes: 1.5, programs: ['valkey-server'] },

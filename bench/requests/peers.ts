@@ -3,6 +3,7 @@ import { parseArgs } from 'node:util';
 import { openLoop } from '../../src/cli/bench/loops.js';
 import { Tally } from '../../src/cli/bench/tally.js';
 import { asError } from '../../src/stdx/as-error.js';
+import { medianOf } from '../../src/stdx/median.js';
 import { clock, closedLoop, type Round } from '../support/closed-loop.js';
 import { DataSet } from '../support/data-set.js';
 import { numberOf } from '../support/flags.js';
@@ -10,6 +11,7 @@ import { startCassandra } from './peers/cassandra.js';
 import { NotInstalled, type Contender } from './peers/contender.js';
 import { startEtcd } from './peers/etcd.js';
 import { latencyPlot, RATES, type Point } from './peers/latency-plot.js';
+import { untilCompiled } from './peers/until-compiled.js';
 import { startValkey } from './peers/valkey.js';
 import { startRealCluster } from '../support/real-cluster.js';
 import { printReport } from '../support/report.js';
@@ -32,6 +34,12 @@ const CASES = [
 ] as const;
 const LOADERS = 64;
 const OVERLOADED_MS = 1_000;
+const ROUNDS_OF_A_POINT = 5;
+/** Many operations in flight make code hot, and a single one leaves a core to the compilers. */
+const COMPILING_LOADS = [
+  { inFlight: 256, durationMs: 4_000 },
+  { inFlight: 1, durationMs: 8_000 },
+];
 
 interface Options {
   readonly durationMs: number;
@@ -53,6 +61,21 @@ async function startKv(): Promise<Contender> {
   };
 }
 
+async function compile(
+  { pids, compilerSeconds }: Contender,
+  operations: readonly ((n: number) => Promise<unknown>)[],
+): Promise<void> {
+  if (compilerSeconds === undefined) return;
+  await untilCompiled(async () => {
+    const [before, startMs] = [compilerSeconds(), performance.now()];
+    for (const operate of operations)
+      for (const load of COMPILING_LOADS) await closedLoop({ pids, ...load }, operate);
+    const cores = (1_000 * (compilerSeconds() - before)) / (performance.now() - startMs);
+    process.stderr.write(`warming up: the compilers took ${cores.toFixed(2)} cores\n`);
+    return cores;
+  });
+}
+
 /** Returns the results by the name of their case. */
 async function measure(
   store: Contender,
@@ -71,6 +94,7 @@ async function measure(
         for (let n = worker; n < keys; n += LOADERS) await put(n);
       }),
     );
+    await compile(store, [put, get]);
     for (const [name, operate] of Object.entries({ put, get })) {
       await closedLoop({ pids, inFlight: concurrencies[0], durationMs: warmUpMs }, operate);
       for (const inFlight of concurrencies)
@@ -86,21 +110,28 @@ async function measure(
 /** Raises a fixed rate on the values that `measure` wrote last, until the store falls behind. */
 async function curveOf(store: Contender, { durationMs, warmUpMs, keys }: Options) {
   const data = new DataSet('user', keys, 10_240);
-  const run = async (perSecond: number, ms: number) => {
-    const [tally, steal] = [new Tally(), stealMeter()];
+  let sent = 0;
+  const run = async (perSecond: number, ms: number): Promise<Tally> => {
+    const tally = new Tally();
     await openLoop({ clock, perSecond, durationMs: ms, tally: () => tally }, async (n) => {
-      const key = data.key((perSecond + n) * 7_919);
+      const key = data.key(sent++ * 7_919);
       if (n % 6 === 0) await store.put(key, data.value(n));
       else if (!(await store.get(key))) throw new Error('a key is missing');
     });
-    const msAt = (percent: number): number => Number(tally.all().percentile(percent).toFixed(1));
-    const [failed, stealPercent] = [tally.failed + tally.missed, (100 * steal()).toFixed(1)];
-    return { perSecond, p50Ms: msAt(50), p99Ms: msAt(99), failed, stealPercent };
+    return tally;
   };
   await run(1_000, warmUpMs);
   const points = [];
-  for (const rate of RATES) {
-    const point = await run(rate, durationMs);
+  for (const perSecond of RATES) {
+    const steal = stealMeter();
+    const rounds: Tally[] = [];
+    while (rounds.length < ROUNDS_OF_A_POINT)
+      rounds.push(await run(perSecond, durationMs / ROUNDS_OF_A_POINT));
+    const msAt = (percent: number): number =>
+      Number(medianOf(rounds.map((round) => round.all().percentile(percent))).toFixed(1));
+    const failed = rounds.reduce((sum, round) => sum + round.failed + round.missed, 0);
+    const stealPercent = (100 * steal()).toFixed(1);
+    const point = { perSecond, p50Ms: msAt(50), p99Ms: msAt(99), failed, stealPercent };
     points.push(point);
     if (point.failed > 0 || point.p99Ms > OVERLOADED_MS) break;
   }
@@ -171,7 +202,7 @@ async function main(): Promise<void> {
     "three nodes and the client on this machine; byServerCpu is kv's operations per second of server CPU, divided by this store's";
   printReport(title, rowsOf(results), flags);
   const points = [...curves].flatMap(([store, all]) => all.map((point) => ({ store, ...point })));
-  printReport('10 KB at a fixed rate, one write to five reads', points, flags);
+  printReport('10 KB at a fixed rate, one write to five reads; the median round', points, flags);
   if (flags.plot !== undefined) writeFileSync(flags.plot, latencyPlot(curves, RATES));
 }
 

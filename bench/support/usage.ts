@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 
 /**
@@ -29,6 +29,23 @@ export function coreWaitSeconds(pids: readonly number[]): number {
 /** The CPU seconds of a process's main thread. */
 export function mainThreadSeconds(pid: number): number {
   return parseInt(readFileSync(`/proc/${pid}/task/${pid}/schedstat`, 'utf8')) / 1e9;
+}
+
+/** Finds the threads with such a name, and returns a function that reads their total CPU seconds. */
+export function threadMeter(pids: readonly number[], name: RegExp): () => number {
+  const threads = pids
+    .flatMap((pid) => readdirSync(`/proc/${pid}/task`).map((id) => `/proc/${pid}/task/${id}`))
+    .filter((thread) => {
+      try {
+        return name.test(readFileSync(`${thread}/comm`, 'utf8'));
+      } catch (error) {
+        if (existsSync(thread)) throw error;
+        return false;
+      }
+    });
+  if (threads.length === 0) throw new Error(`no thread's name matches ${name.source}`);
+  const secondsOf = (thread: string) => parseInt(readFileSync(`${thread}/schedstat`, 'utf8')) / 1e9;
+  return () => threads.reduce((sum, thread) => sum + secondsOf(thread), 0);
 }
 
 /** Total bytes that the processes read from disk, not from the page cache. */

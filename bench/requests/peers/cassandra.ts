@@ -1,5 +1,6 @@
 import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { threadMeter } from '../../support/usage.js';
 import {
   asBuffer,
   freePorts,
@@ -76,6 +77,8 @@ export async function startCassandra(): Promise<Contender> {
         '-Xms2G',
         '-Xmx2G',
         '-XX:+UseG1GC',
+        // A thread that ends takes its CPU time out of `compilerSeconds`.
+        '-XX:-UseDynamicNumberOfCompilerThreads',
         `-javaagent:${join(lib, agent)}`,
         '-cp',
         join(lib, '*'),
@@ -104,6 +107,7 @@ export async function startCassandra(): Promise<Contender> {
     client.execute(query, values.map(asBuffer), options);
   return {
     pids: servers.pids,
+    compilerSeconds: threadMeter(servers.pids, /^C[12] Compiler/),
     put: (key, value) => run('INSERT INTO bench.kv (k, v) VALUES (?, ?)', key, value),
     get: async (key) => (await run('SELECT v FROM bench.kv WHERE k = ?', key)).rowLength > 0,
     stop: async () => {

@@ -10,6 +10,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 /** A running cluster of some store, with a client. */
 export interface Contender {
   readonly pids: readonly number[];
+  /** The CPU seconds of its compilers so far, if they need more than a fixed warm-up. */
+  readonly compilerSeconds?: () => number;
   put(key: Uint8Array, value: Uint8Array): Promise<unknown>;
   /** Resolves to whether the key was found. */
   get(key: Uint8Array): Promise<boolean>;
