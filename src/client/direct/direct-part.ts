@@ -1,10 +1,17 @@
-import type { DirectPart } from '../../core/direct.js';
-import type { ClientRequest } from '../../core/operations.js';
+import type { DirectPart, Fallback } from '../../core/direct.js';
+import { isWrite, type ClientRequest } from '../../core/operations.js';
+import { withVersion } from '../../core/retry/retried-write.js';
 import type { RoutedCaller } from '../../core/security/routed-caller.js';
 import type { Lifetime } from '../../core/version/time-to-live.js';
 import type { Version } from '../../core/version/version.js';
+import { keepShapes } from '../../stdx/keep-shapes.js';
 import { transientBytes } from '../../stdx/transient-bytes.js';
+import { SAMPLE_REQUESTS } from '../input/key-requests.js';
 import type { DirectPlan } from './direct-quorums.js';
+
+type MarkedPlan = Pick<DirectPlan, 'fingerprint' | 'needed'> & {
+  readonly map: { readonly epoch: number };
+};
 
 /** Tells a replica the client's plan, and its own role in it. */
 export class Mark implements DirectPart {
@@ -16,7 +23,7 @@ export class Mark implements DirectPart {
   waitedMs: number | undefined = undefined;
   missed: string | undefined = undefined;
 
-  constructor(role: DirectPart['role'], plan: DirectPlan, nowMs: number) {
+  constructor(role: DirectPart['role'], plan: MarkedPlan, nowMs: number) {
     this.role = role;
     this.epoch = plan.map.epoch;
     this.replicas = plan.fingerprint;
@@ -69,6 +76,19 @@ export class Part {
   keepKey(): void {
     this.key = copyOf(this.key);
   }
+}
+
+/** What a coordinator is asked instead. */
+export function withFallback(request: ClientRequest, fallback: Fallback): ClientRequest {
+  return { ...request, fallback };
+}
+
+for (const sample of SAMPLE_REQUESTS) {
+  const version = { ms: NaN, logical: 0, writerHi: NaN, writerLo: NaN };
+  const request = isWrite(sample) ? withVersion(sample, version) : sample;
+  const mark = new Mark('plain', { map: { epoch: 0 }, fingerprint: NaN, needed: 0 }, NaN);
+  const fallback = { reason: 'level', lostMs: NaN, isCounted: false } as const;
+  keepShapes(new Part(request, request.kind, mark), withFallback(request, fallback));
 }
 
 function copyOf(bytes: Uint8Array): Uint8Array {

@@ -67,8 +67,9 @@ export class PutRequest extends KeyRequest<'put'> {
 
 const NO_BYTES = new Uint8Array(0);
 const NONE = { options: {}, defaults: {} };
-keepShapes(
+export const SAMPLE_REQUESTS = [
   new ReadRequest('get', NO_BYTES, NONE),
   new DeleteRequest(NO_BYTES, NONE),
   new PutRequest(NO_BYTES, NO_BYTES, NONE),
-);
+] as const;
+keepShapes(...SAMPLE_REQUESTS);

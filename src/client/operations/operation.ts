@@ -19,6 +19,7 @@ import { formatDuration } from '../../stdx/duration.js';
 import { onAbort } from '../../stdx/on-abort.js';
 import { mergeErrors } from '../cluster/merge-errors.js';
 import { DirectAttempt, type DirectOwner } from '../direct/direct-attempt.js';
+import { withFallback } from '../direct/direct-part.js';
 import { furtherHedgeRoute, isWorthHedging, mayHedge } from '../policies/hedge-policy.js';
 import {
   allRoutes,
@@ -318,7 +319,7 @@ class Operation implements Sendable, AttemptOwner, DirectOwner {
     this.#inFlight += 1;
     const fallback = connection.servesDirect?.() === true ? this.#fallback : undefined;
     if (fallback !== undefined && fallback.lostMs > 0) this.#fallback = { ...fallback, lostMs: 0 };
-    const sent = fallback === undefined ? request : { ...request, fallback };
+    const sent = fallback === undefined ? request : withFallback(request, fallback);
     connection.operate(sent, Math.max(1, maxMs), (result) => {
       const nowMs = clock.monotonicMs();
       // No node has recorded the time of this operation.

@@ -1,12 +1,14 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { LAUNCHER } from '../../../src/cli/dev/launcher.js';
 import { KvClient } from '../../../src/client/client.js';
 import { GrpcClientTransport } from '../../../src/client/grpc/grpc-client-transport.js';
 import { systemEnv } from '../../../src/client/grpc/system-env.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
+import { RealCluster } from '../../support/processes/real-cluster.js';
 import {
+  FAST_GOSSIP,
   nodeArguments,
   startNode,
   whenReady,
@@ -79,10 +81,14 @@ it('a backlog does not send later requests to the old generation', async () => {
 });
 
 /** Runs a program that has a client `kv`, and returns what it printed. */
-async function printedBy(body: string, ...flags: string[]): Promise<string> {
+function printedBy(body: string, ...flags: string[]): Promise<string> {
+  return printedWith(node, body, flags);
+}
+
+async function printedWith({ ready }: RealNode, body: string, flags: string[]): Promise<string> {
   const program = `
     const { connect } = await import(${JSON.stringify(PACKAGE_ENTRY)});
-    const kv = await connect('${node.ready.listen}');
+    const kv = await connect('${ready.listen}');
     ${body}
     await kv.close();`;
   const args = [...flags, '--input-type=module', '-e', program];
@@ -137,31 +143,41 @@ it.each([[[]], [['--no-allocation-site-pretenuring', '--expose-gc']]])(
 );
 
 it('V8 does not start to shrink the heap of a node, as it does for other programs', async () => {
-  const trace = process.version.startsWith('v20.') ? 'gc-verbose' : 'memory-reducer';
+  // Later releases may log one look at the heap, after which a reducer that is off does not wait.
+  const [trace, active] = process.version.startsWith('v20.')
+    ? ['gc-verbose', /Memory reducer/]
+    : ['memory-reducer', /Memory reducer: (?:waiting|started)/];
   const traced = [process.execPath, `--trace-${trace}`, '--gc-memory-reducer-start-delay-ms=1'];
   const other = stage.run([...traced, LAUNCHER, 'status', '-e', node.ready.listen]);
   await other.ended;
-  expect(other.stdout).toContain('Memory reducer');
+  expect(other.stdout).toMatch(active);
   const started = stage.run([...traced, LAUNCHER, ...nodeArguments(stage, 'n2', ['--init'])]);
   await whenReady(stage, 'n2', started);
   started.signal('SIGTERM');
   await started.ended;
-  expect(started.stdout).not.toContain('Memory reducer');
+  expect(started.stdout).not.toMatch(active);
 });
 
-it('an idle program keeps the compiled code of the library', async () => {
-  const body = `
+// With three nodes the calls are direct, and with one they fall back to a coordinator.
+it.each([1, 3])(
+  'an idle program keeps the compiled code of the library (%i nodes)',
+  async (nodes) => {
+    const own = new Stage();
+    onTestFinished(() => own.clear());
+    const cluster = await RealCluster.start(own, nodes, FAST_GOSSIP);
+    const body = `
     async function use(_, lane) {
       for (let i = 0; i < 300; i++) await (i % 5 ? kv.get('i' + lane) : kv.put('i' + lane, 'v'));
     }
     await Promise.all(Array.from({ length: 32 }, use));
     await new Promise(setImmediate);
     gc();`;
-  // Like the collections that shrink an idle heap, this one spares no unused shape.
-  const flags = ['--expose-gc', '--retain-maps-for-n-gc=0', '--trace-opt', '--trace-deopt'];
-  const lines = (await printedBy(body, ...flags))
-    .split('\n')
-    .filter((line) => /writeClientOp|readResult|FoundValue/.test(line));
-  expect(lines.join()).toContain('completed');
-  expect(lines.filter((line) => line.includes('weak objects'))).toEqual([]);
-});
+    // Like the collections that shrink an idle heap, this one spares no unused shape.
+    const flags = ['--expose-gc', '--retain-maps-for-n-gc=0', '--trace-opt', '--trace-deopt'];
+    const lines = (await printedWith(cluster.node('n1'), body, flags))
+      .split('\n')
+      .filter((line) => /writeClientOp|readResult|FoundValue/.test(line));
+    expect(lines.join()).toContain('completed');
+    expect(lines.filter((line) => line.includes('weak objects'))).toEqual([]);
+  },
+);
