@@ -100,38 +100,46 @@ describe('three node processes under quorum load', () => {
   });
 });
 
-it('operations that were sent to a stopped node complete without a timeout, and apply once', async () => {
-  const create = ['namespace', 'create', 'counters', '--mode', 'serial'];
-  expect((await stage.command([...create, '-e', cluster.endpoints()])).code).toBe(0);
-  await using own = cluster.client();
-  // The first attempt gets all of this time, so a retry after its timeout cannot succeed.
-  const once = { timeoutMs: LIMITS.requestMs };
-  const counters = { namespace: 'counters', ...once };
-  const keys = Array.from({ length: 30 }, (_, i) => `stopped-${i}`);
-  const coordinators = new Set<string>();
-  let rounds = 0;
-  const round = async (key: string): Promise<void> => {
-    const { coordinator } = await own.put(key, `${rounds}`, once);
-    coordinators.add(coordinator);
-    expect((await own.get(key, once)).text()).toBe(`${rounds}`);
-    expect((await own.add(key, 1, counters)).value).toBe(BigInt(rounds + 1));
-  };
-  for (const name of ['n1', 'n2', 'n3']) {
-    const { process } = cluster.node(name);
-    coordinators.clear();
-    for (; !coordinators.has(name); rounds++) for (const key of keys) await round(key);
-    process.signal('SIGSTOP');
-    try {
-      for (const key of keys) await round(key);
-      rounds += 1;
-    } finally {
-      process.signal('SIGCONT');
+// A direct call may notice the stopped node first, and then no later call needs a hedge.
+it.each([
+  { direct: false, way: 'hedgesWon' },
+  { direct: true, way: 'direct' },
+] as const)(
+  'operations that were sent to a stopped node complete without a timeout, and apply once (direct: $direct)',
+  async ({ direct, way }) => {
+    const namespace = `counters-${direct}`;
+    const create = ['namespace', 'create', namespace, '--mode', 'serial'];
+    expect((await stage.command([...create, '-e', cluster.endpoints()])).code).toBe(0);
+    await using own = cluster.client(undefined, { direct });
+    // The first attempt gets all of this time, so a retry after its timeout cannot succeed.
+    const once = { timeoutMs: LIMITS.requestMs };
+    const counters = { namespace, ...once };
+    const keys = Array.from({ length: 30 }, (_, i) => `stopped-${i}`);
+    const coordinators = new Set<string>();
+    let rounds = 0;
+    const round = async (key: string): Promise<void> => {
+      const { coordinator } = await own.put(key, `${rounds}`, once);
+      coordinators.add(coordinator);
+      expect((await own.get(key, once)).text()).toBe(`${rounds}`);
+      expect((await own.add(key, 1, counters)).value).toBe(BigInt(rounds + 1));
+    };
+    for (const name of ['n1', 'n2', 'n3']) {
+      const { process } = cluster.node(name);
+      coordinators.clear();
+      for (; !coordinators.has(name); rounds++) for (const key of keys) await round(key);
+      process.signal('SIGSTOP');
+      try {
+        for (const key of keys) await round(key);
+        rounds += 1;
+      } finally {
+        process.signal('SIGCONT');
+      }
+      await cluster.settled();
     }
-    await cluster.settled();
-  }
-  expect(own.stats().hedgesWon).toBeGreaterThan(0);
-  await Promise.all(keys.map(round));
-});
+    expect(own.stats()[way]).toBeGreaterThan(0);
+    await Promise.all(keys.map(round));
+  },
+);
 
 /** Operations per second in the median of five windows, so that one hiccup does not decide. */
 async function rate(load: QuorumLoad): Promise<number> {

@@ -29,10 +29,14 @@ beforeAll(async () => {
 
 afterAll(() => stage.clear());
 
-function clientWith(tls: TlsFiles | Pick<TlsFiles, 'ca'> | undefined): KvClient {
+function clientWith(
+  tls: TlsFiles | Pick<TlsFiles, 'ca'> | undefined,
+  { direct = true } = {},
+): KvClient {
   const env = systemEnv();
   const transport = new GrpcClientTransport(env, { tls });
-  const client = new KvClient({ ...env, transport, endpoints: nodes.map((node) => node.client) });
+  const endpoints = nodes.map((node) => node.client);
+  const client = new KvClient({ ...env, transport, endpoints, direct });
   onTestFinished(() => client.close());
   return client;
 }
@@ -101,7 +105,8 @@ describe('a running cluster', () => {
     expect(result.code).toBe(7);
     expect(securitySummary((await plain.status()).nodes).stage).toBe('off');
 
-    const { end } = await loadThrough(clientWith(admin));
+    // Direct writes bypass the links between nodes, and leave hints at any change of the metadata.
+    const { end } = await loadThrough(clientWith(admin, { direct: false }));
     expect((await kv('security stage required --yes')).stdout).toContain('now required');
     await end();
 
@@ -139,7 +144,7 @@ describe('a running cluster', () => {
   });
 
   it('keeps its links when one node gets a certificate that the others do not trust', async () => {
-    const client = clientWith(admin);
+    const client = clientWith(admin, { direct: false });
     const { end } = await loadThrough(client);
 
     await reload('n3', { ...(await first.node('n3')), ca: both });

@@ -89,11 +89,15 @@ export class RealCluster {
   }
 
   /** A client with a copy of the ring; the caller closes it. */
-  client(endpoints: readonly Endpoint[] = this.running().map(({ client }) => client)): KvClient {
+  client(
+    endpoints: readonly Endpoint[] = this.running().map(({ client }) => client),
+    { direct = true } = {},
+  ): KvClient {
     const env = systemEnv();
     return new KvClient({
       ...env,
       endpoints,
+      direct,
       transport: new GrpcClientTransport(env, this.#login),
     });
   }
