@@ -15,19 +15,20 @@ const WAIT = { timeout: 60_000, interval: 100 };
 const first = await testAuthority();
 const second = await testAuthority();
 const both = first.ca + second.ca;
-const stage = new WarmStage();
-const nodes: RealNode[] = [];
-let admin: TlsFiles = { ...(await first.user('admin')), ca: both };
+let stage: WarmStage;
+let nodes: RealNode[];
+let admin: TlsFiles;
 
-beforeAll(async () => {
+async function startCluster(): Promise<void> {
+  stage = new WarmStage();
+  nodes = [];
+  admin = { ...(await first.user('admin')), ca: both };
   nodes.push(await startNode(stage, 'n1', ['--init', '--metrics-access', 'open']));
   for (const name of NAMES.slice(1))
     nodes.push(
       await startNode(stage, name, ['--join', nodes[0]!.ready.listen, '--metrics-access', 'open']),
     );
-});
-
-afterAll(() => stage.clear());
+}
 
 function clientWith(
   tls: TlsFiles | Pick<TlsFiles, 'ca'> | undefined,
@@ -74,6 +75,7 @@ async function total(series: string): Promise<number> {
 /** Starts a load. A quorum would hide a failed replica write, but the write would leave a hint. */
 async function loadThrough(
   client: KvClient,
+  { mayHint = false } = {},
 ): Promise<{ load: QuorumLoad; end: () => Promise<void> }> {
   await vi.waitFor(() => client.put('ready', '', { level: 'all' }), WAIT);
   const load = new QuorumLoad(client, 8);
@@ -83,12 +85,16 @@ async function loadThrough(
     await load.more(100);
     await load.stop();
     expect(await load.lost('all')).toEqual([]);
-    expect(await total('kv_node_hints_kept_total')).toBe(hints);
+    if (!mayHint) expect(await total('kv_node_hints_kept_total')).toBe(hints);
   };
   return { load, end };
 }
 
-describe('a running cluster', () => {
+// Only coordinated calls use the links between nodes.
+describe.each([false, true])('a running cluster (direct calls: %s)', (direct) => {
+  beforeAll(startCluster);
+  afterAll(() => stage.clear());
+
   it('goes from off to required under load without losing an operation', async () => {
     const plain = clientWith(undefined);
     await vi.waitFor(async () => expect((await plain.status()).health).toBe('HEALTHY'), WAIT);
@@ -105,8 +111,8 @@ describe('a running cluster', () => {
     expect(result.code).toBe(7);
     expect(securitySummary((await plain.status()).nodes).stage).toBe('off');
 
-    // Direct writes bypass the links between nodes, and leave hints at any change of the metadata.
-    const { end } = await loadThrough(clientWith(admin, { direct: false }));
+    // Direct writes leave hints at any change of the metadata.
+    const { end } = await loadThrough(clientWith(admin, { direct }), { mayHint: direct });
     expect((await kv('security stage required --yes')).stdout).toContain('now required');
     await end();
 
@@ -126,7 +132,7 @@ describe('a running cluster', () => {
     for (const name of NAMES) await reload(name, { ...(await first.node(name)), ca: both });
     const former = admin;
     admin = { ...(await second.user('admin')), ca: both };
-    const client = clientWith(admin);
+    const client = clientWith(admin, { direct });
     const { load, end } = await loadThrough(client);
 
     for (const name of NAMES) await reload(name, { ...(await second.node(name)), ca: both });
@@ -144,7 +150,7 @@ describe('a running cluster', () => {
   });
 
   it('keeps its links when one node gets a certificate that the others do not trust', async () => {
-    const client = clientWith(admin, { direct: false });
+    const client = clientWith(admin, { direct });
     const { end } = await loadThrough(client);
 
     await reload('n3', { ...(await first.node('n3')), ca: both });
@@ -161,7 +167,7 @@ describe('a running cluster', () => {
   });
 
   it('cuts off a revoked node, and takes it back with a new certificate', async () => {
-    const client = clientWith(admin);
+    const client = clientWith(admin, { direct });
     expect((await kv('security revoke n3 --confirm n3')).code).toBe(0);
     await nodes[1]!.process.line(/on the peer port: the certificate of n3 was revoked/);
     await expect(client.put('k', 'v', { level: 'all', timeoutMs: 500 })).rejects.toThrow();
