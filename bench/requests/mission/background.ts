@@ -218,6 +218,7 @@ export function backup(stage: Stage): Promise<Result> {
     await call({ action: 'create', order: { dir, to, namespaces: [], bytesPerSecond } });
   };
   return during(stage, {
+    movesData: true,
     start,
     async poll() {
       const { state, parts, error } = await call({ action: 'status' });
