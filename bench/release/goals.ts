@@ -1,6 +1,6 @@
 import { GOAL_P99_MS } from '../../src/cli/bench/rate-search.js';
 import { MACHINES, nodesNeeded } from './capacity.js';
-import { availabilityOf, casesOf } from './headlines.js';
+import { availabilityOf, casesOf, steadyBeforeWork } from './headlines.js';
 import { count, number, paragraphs, rounded, table, text } from './markdown.js';
 import { finished, optionOf, rowsWith, rowWith, type Results } from './results.js';
 
@@ -16,7 +16,7 @@ export function goals(results: Results): string {
   );
   const needed = nodesNeeded(results);
   const rows = [
-    ['A p99 latency below 10 ms', ...latencyOf(casesOf(results, 'steady')[0]?.p99s)],
+    ['A p99 latency below 10 ms', ...steadyLatency(results)],
     ['The same, with all reads from the disk', ...latencyOf(diskP99s(results))],
     ['The same, during a repair, backup or join', ...duringWork(results)],
     ['The same, with transactions, backups and repairs', ...latencyOf(soakP99s(results))],
@@ -45,6 +45,15 @@ function latencyOf(p99s: readonly number[] = []): [measured: string, met: string
   if (p99s.length === 0) return ['Not measured', NOT_SHOWN];
   const measured = `${rounded(p99s[0])} ms for writes, ${rounded(p99s[1])} ms for reads`;
   return [measured, verdictOf(Math.max(...p99s) < GOAL_P99_MS)];
+}
+
+/** If the two runs of the steady load disagree about the goal, it gives both. */
+function steadyLatency(results: Results): [measured: string, met: string] {
+  const [measured, met] = latencyOf(casesOf(results, 'steady')[0]?.p99s);
+  const again = steadyBeforeWork(results)?.p99s;
+  if (again === undefined || met === NOT_SHOWN || latencyOf(again)[1] === met)
+    return [measured, met];
+  return [`${measured}; ${again.map(rounded).join(' and ')} ms in another run`, '**not always**'];
 }
 
 function diskP99s(results: Results): readonly number[] | undefined {

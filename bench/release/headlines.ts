@@ -75,15 +75,23 @@ export function casesOf(results: Results, ...figures: readonly FigureName[]): re
     const run = results[figure];
     if (run === undefined) throw new NotMeasured(figure);
     const names = run.command.includes('--case') ? optionOf(run, '--case').split(',') : ['steady'];
-    return names.map((name) => {
-      const report = run.reports.find((one) => one.case === name && one.noResult === undefined);
-      if (report === undefined) return { name, run, report, p99s: [] };
-      // A report without medians has the p99 of all its rounds.
-      const medians = [report.medianWriteP99Ms, report.medianReadP99Ms];
-      const p99s = medians.includes(undefined) ? p99sOf(report, 'counted') : medians.map(number);
-      return { name, run, report, p99s };
-    });
+    return names.map((name) => caseOf(run, name));
   });
+}
+
+function caseOf(run: Run, name: string): Case {
+  const report = run.reports.find((one) => one.case === name && one.noResult === undefined);
+  if (report === undefined) return { name, run, report, p99s: [] };
+  // A report without medians has the p99 of all its rounds.
+  const medians = [report.medianWriteP99Ms, report.medianReadP99Ms];
+  const p99s = medians.includes(undefined) ? p99sOf(report, 'counted') : medians.map(number);
+  return { name, run, report, p99s };
+}
+
+/** The run of `work` begins with the load alone, so a release measures that case twice. */
+export function steadyBeforeWork({ work }: Results): Case | undefined {
+  const steady = work && caseOf(work, 'steady');
+  return steady?.report && steady;
 }
 
 /** A table of the cases that have a result, and the names of the others. */
@@ -110,18 +118,20 @@ function casesTable(
 
 function latency(results: Results): string {
   const cases = casesOf(results, 'steady', ...(results.variants ? (['variants'] as const) : []));
-  return casesTable(cases, 'rounds below 10 ms: | floor p99 ms:', (report) => [
+  return casesTable(cases, 'rounds below 10 ms: | floor p99 ms: | floor CPU µs:', (report) => [
     report.roundsBelowGoal === undefined
       ? ''
       : `${count(report.roundsBelowGoal)} of ${count(report.counted)}`,
     rounded(Math.max(...p99sOf(report, 'floor'))),
+    count(report.floorUs),
   ]);
 }
 
 function work(results: Results): string {
-  const headings = 'work, MB/s: | p99 ms of a node with its own cores:';
-  return casesTable(casesOf(results, 'work', 'plans'), headings, (report) =>
-    [report.workMBPerSecond, report.ownCoreP99Ms].map((one) =>
+  const headings = 'work, MB/s: | floor CPU µs: | p99 ms of a node with its own cores:';
+  const cases = [steadyBeforeWork(results) ?? [], casesOf(results, 'work', 'plans')].flat();
+  return casesTable(cases, headings, (report) =>
+    [report.workMBPerSecond, report.floorUs, report.ownCoreP99Ms].map((one) =>
       one === undefined ? '' : rounded(one),
     ),
   );

@@ -39,7 +39,8 @@ export const FIGURES = {
     programs: ['etcd', 'valkey-server', 'cassandra'],
   },
   redis: { command: 'redis --rounds 3', minutes: 1.5, programs: ['valkey-server'] },
-  feed: { command: 'changes --only delay,backlog --pairs 4 --backlog 30000', minutes: 1.5 },
+  // With a few short rounds, one slow moment of the machine decides the p99.
+  feed: { command: 'changes --only delay,backlog --seconds 5 --backlog 30000', minutes: 2.5 },
   paused: { command: 'paused --pause 200ms,1s --rounds 6', minutes: 1 },
   compression: { command: 'compression --data 32MiB --rounds 1 --round 0.2', minutes: 1 },
 } as const satisfies Record<string, Figure>;

@@ -30,7 +30,7 @@ function runOf(reports: readonly Report[], other: Partial<Run> = {}): Run {
 
 function caseOf(name: string, p99Ms: number, noResult?: string): Report {
   const rows = ['counted', 'all'].flatMap((rounds) => [
-    { rounds, operation: 'write', p99Ms: 1 },
+    { rounds, operation: 'write', p99Ms: 1, failed: 0 },
     { rounds, operation: 'read', p99Ms },
   ]);
   return { case: name, noResult, rows };
@@ -115,7 +115,36 @@ describe('the figures of a release', () => {
   it('judge the steady load by its median round', () => {
     const report = { ...caseOf('steady', 14), medianWriteP99Ms: 7, medianReadP99Ms: 4 };
     const cells = ['7.0 ms for writes, 4.0 ms for reads', 'yes'];
-    expect(goalOf('A p99 latency', { steady: runOf([report]) })).toEqual(cells);
+    expect(goalOf('A p99 latency', { steady: runOf([report]), work: runOf([]) })).toEqual(cells);
+  });
+
+  it.each([
+    [4, 9, undefined, ['1.0 ms for writes, 4.0 ms for reads', 'yes']],
+    [4, 12, 'noise', ['1.0 ms for writes, 4.0 ms for reads', 'yes']],
+    [11, 12, undefined, ['1.0 ms for writes, 11 ms for reads', '**no**']],
+    [
+      4,
+      12,
+      undefined,
+      [expect.stringMatching(/4.0 ms .* 12 ms in another run$/), '**not always**'],
+    ],
+    [
+      11,
+      9,
+      undefined,
+      [expect.stringMatching(/11 ms .* 9.0 ms in another run$/), '**not always**'],
+    ],
+  ])('say if two runs of the steady load disagree: %d, %d, %s', (...[first, next, flaw, cells]) => {
+    const steady = runOf([caseOf('steady', first)]);
+    const work = runOf([caseOf('steady', next, flaw)], { command: 'mission --case restart' });
+    expect(goalOf('A p99 latency', { steady, work })).toEqual(cells);
+  });
+
+  it('put the load alone beside the work of the same run, with the speed of the machine', () => {
+    const reports = [{ ...caseOf('steady', 12), floorUs: 954 }, caseOf('scan', 68)];
+    const work = runOf(reports, { command: 'mission --case scan' });
+    const table = written('work', { ...measured, work }).after.replaceAll(' ', '');
+    expect(table).toContain('|`steady`|1.0|12||954||\n|`scan`|1.0|68|');
   });
 
   it('give no figure for a case in which the machine was too slow', () => {
