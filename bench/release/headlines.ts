@@ -89,8 +89,8 @@ function caseOf(run: Run, name: string): Case {
 }
 
 /** The run of `work` begins with the load alone, so a release measures that case twice. */
-export function steadyBeforeWork({ work }: Results): Case | undefined {
-  const steady = work && caseOf(work, 'steady');
+export function steadyBeforeWork(results: Results): Case | undefined {
+  const steady = results.work && caseOf(results.work, 'steady');
   return steady?.report && steady;
 }
 
