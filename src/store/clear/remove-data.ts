@@ -12,6 +12,7 @@ import {
   type RemovedRanges,
   type SeenEntry,
 } from '../../env/storage.js';
+import { compareBytes } from '../../stdx/bytes.js';
 import {
   backgroundDeadline,
   dropEntry,
@@ -214,16 +215,28 @@ async function removeEach<E extends HeadEntry>(
   removals: readonly Removal<E>[],
   signal: AbortSignal,
 ): Promise<number> {
+  const sorted = removals.toSorted((a, b) => compareBytes(a.range.gte, b.range.gte));
+  const end = sorted.reduce<Uint8Array>(
+    (max, { range }) => (compareBytes(range.lt, max) > 0 ? range.lt : max),
+    new Uint8Array(0),
+  );
   let removed = 0;
-  for (const removal of removals) {
+  /** The key that the last seek found. One seek passes all the empty ranges before it. */
+  let next: Uint8Array | undefined;
+  for (const removal of sorted) {
     endWhenCutOff(signal);
-    // Most ranges are empty, so a lookup pauses only beside clients.
-    const start = parts.pace.begin();
-    const [first] = await takeHeads(parts.store, { ...removal.range, limit: 1 });
-    await parts.pace.rest({ sizeBytes: 0, start }, signal);
-    if (first === undefined) continue;
+    const { gte, lt } = removal.range;
+    if (next === undefined || compareBytes(next, gte) < 0) {
+      // A seek pauses only beside clients.
+      const start = parts.pace.begin();
+      const [first] = await takeHeads(parts.store, { gte, lt: end, limit: 1 });
+      await parts.pace.rest({ sizeBytes: 0, start }, signal);
+      if (first === undefined) break;
+      next = first.key;
+    }
+    if (compareBytes(next, lt) >= 0) continue;
     // After a restart, the deleted entries before it may be many.
-    const range = { gte: first.key, lt: removal.range.lt };
+    const range = { gte: next, lt };
     removed += await removeAll(parts, { ...removal, range }, signal);
   }
   return removed;

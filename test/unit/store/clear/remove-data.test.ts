@@ -1,5 +1,7 @@
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { SLOT_SIZE } from '../../../../src/core/ring/token.js';
+import { Pacer } from '../../../../src/env/pacer.js';
+import { removeData } from '../../../../src/store/clear/remove-data.js';
 import { SHARD_FOLDER } from '../../../../src/store/format.js';
 import {
   DROPPED_MARKS,
@@ -26,6 +28,20 @@ beforeEach(async () => {
 
 afterEach(() => {
   expect(under.failures).toEqual([]);
+});
+
+it('a removal passes its empty ranges with one seek, and keeps the records between them', async () => {
+  await under.fill([1], 10);
+  await under.put({ namespace: 1, token: 1_001 * SLOT_SIZE });
+  const runs = Array.from({ length: 400 }, (_, i) => ({ from: 5 * i + 4, to: 5 * i + 5 }));
+  const { store, clock } = under;
+  const seeks = vi.spyOn(store, 'scanHeads');
+  const parts = { store, clock, pace: new Pacer({ clock }, {}), onRemoved: () => undefined };
+  // The last range lies before the others, as that of a ring that wraps does.
+  const request = { namespace: 1, runs: [...runs, { from: 0, to: 1 }], isSerial: true };
+  expect(await under.settle(removeData(parts, request, new AbortController().signal))).toBe(3);
+  expect(under.count(1)).toBe(8);
+  expect(seeks.mock.calls.length).toBeLessThan(30);
 });
 
 describe('a dropped namespace', () => {
