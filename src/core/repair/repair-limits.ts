@@ -87,8 +87,10 @@ export const REPAIR_LIMITS = {
   /** Repair jobs per node: running concurrently, and retained. */
   jobs: 4,
   jobsKept: 32,
-  /** A job first compares all groups with the same owners at once, in a namespace of up to this size. */
+  /** In a namespace of up to this size, jobs and plans repair the groups with the same owners as one. */
   smallNamespaceBytes: 16 * 1024 * 1024,
+  /** A job of at least `from` namespaces repairs `atOnce` groups of the small ones at a time. */
+  manyNamespaces: { from: 5, atOnce: 16 },
   /** Minimum interval between writes of a job's progress. */
   jobKeepMs: 3_000,
   /** How long a resumed job waits for peers, and how many restarts without progress it survives. */

@@ -60,8 +60,12 @@ export class SlotMap {
   }
 
   /** The smallest value of a run; Infinity when it is empty. */
-  lowest(run: SlotRun): number {
-    return this.within(run).reduce((lowest, { value }) => Math.min(lowest, value), Infinity);
+  lowest({ from, to }: SlotRun): number {
+    let lowest = Infinity;
+    if (from >= to) return lowest;
+    for (let i = this.#indexOf(from); i < this.#runs.length && this.#runs[i]!.from < to; i++)
+      lowest = Math.min(lowest, this.#runs[i]!.value);
+    return lowest;
   }
 
   /** Sets every slot in a run to `value`. */
@@ -84,8 +88,10 @@ export class SlotMap {
     }));
     const first = this.#indexOf(run.from);
     const last = this.#indexOf(run.to - 1);
-    const before = { ...this.#runs[first]!, to: run.from };
-    const after = { ...this.#runs[last]!, from: run.to };
+    const head = this.#runs[first]!;
+    const tail = this.#runs[last]!;
+    const before = { from: head.from, to: run.from, value: head.value };
+    const after = { from: run.to, to: tail.to, value: tail.value };
     // Include one neighbour on each side, because it may now merge with the changed run.
     const start = Math.max(0, first - 1);
     const stop = Math.min(this.#runs.length, last + 2);
@@ -118,7 +124,8 @@ function merged(runs: readonly ValuedRun[]): ValuedRun[] {
   for (const run of runs) {
     const last = result.at(-1);
     if (run.from >= run.to) continue;
-    if (last?.value === run.value) result[result.length - 1] = { ...last, to: run.to };
+    if (last?.value === run.value)
+      result[result.length - 1] = { from: last.from, to: run.to, value: run.value };
     else result.push(run);
   }
   return result;

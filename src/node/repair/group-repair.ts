@@ -46,6 +46,8 @@ export interface GroupRepairOptions {
   readonly signal: AbortSignal;
   /** The maximum rate. A plan's transfers share the stream limit instead. */
   readonly bytesPerSecond: number;
+  /** How many repairs, this one included, now share that rate and the rate of a refill. */
+  readonly sharedBy?: (() => number) | undefined;
   /** An operator expects the repair to purge all that it may, however little. */
   readonly isRequested?: boolean | undefined;
   /** The repair fails as soon as it finds a difference. */
@@ -142,7 +144,7 @@ export class GroupRepairs {
     tries: Tries,
   ): Promise<GroupRepairEnd> {
     const { metadata, clock } = this.#parts;
-    const { signal, onStep, onDone, expectsEqual, bytesPerSecond: rate } = options;
+    const { signal, onStep, onDone, expectsEqual } = options;
     const view = metadata.current();
     if (view === undefined || !view.metadata.opened) return 'alone';
     // Requests carry the current epoch, so replicas could not detect that a stale group omits an
@@ -174,7 +176,7 @@ export class GroupRepairs {
       isWhole && !isMoving ? this.#nextWatermarkMs(group, view.metadata, options) : 0;
     const isFar = partners.some(({ scans }) => scans === 'far');
     const tryIndex = tries.done.push(NOTHING_DONE) - 1;
-    const paces = this.#paceOf(group, rate, { nodeIds: queried, isFar, signal, checkpoint });
+    const paces = this.#paceOf(group, options, { nodeIds: queried, isFar, signal, checkpoint });
     const steps = { partners: queried, isPurge: watermarkMs > 0, pace: paces.bulkPace };
     const merges = holdsSets(view, group);
     const isRestoring = unfinishedByNode(view.metadata) !== undefined;
@@ -245,14 +247,19 @@ export class GroupRepairs {
   }
 
   /** Outside a plan, the operator's limit on streams applies only to bulk copies. */
-  #paceOf(group: RepairGroup, rate: number, attempt: Omit<PacedGroup, 'clock' | 'pace'>) {
+  #paceOf(
+    group: RepairGroup,
+    { bytesPerSecond, sharedBy = () => 1 }: GroupRepairOptions,
+    attempt: Omit<PacedGroup, 'clock' | 'pace'>,
+  ) {
     const { clock, background, ownId } = this.#parts;
     const paced = { clock, background, pace: this.pace, ...attempt };
     const queuedAt = (at: number): number => this.#windowOf(attempt.nodeIds[at]!).requests;
     if (group.gainers)
       return { queuedAt, ...paceOfPlan(paced, this.#planLimit, this.#windowOf(ownId)) };
-    const single = streamLimit(paced, () => rate);
-    const bulk = streamLimit(paced, () => (group.isMoving ? rate : this.#refillRate(group.owners)));
+    const bulkRate = () => (group.isMoving ? bytesPerSecond : this.#refillRate(group.owners));
+    const single = streamLimit(paced, () => bytesPerSecond / sharedBy());
+    const bulk = streamLimit(paced, () => bulkRate() / sharedBy());
     return paceOfRepair({ ...paced, nodeIds: group.owners }, single, bulk);
   }
 

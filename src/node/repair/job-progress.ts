@@ -22,10 +22,12 @@ export class JobProgress {
   readonly #base: RepairJobRecord;
   readonly #startedMs: number;
   #record: RepairJobRecord;
-  /** Totals of the current attempt. */
-  #moving = NOTHING_DONE;
-  /** The estimated bytes of all groups, of the finished ones, and of the current one. */
-  #bytes = { total: 1, done: 0, group: 0 };
+  /** Totals of the attempts in progress. */
+  readonly #moving = new Map<RepairGroup, RangeRepairResult>();
+  /** The indexes of the groups in progress. */
+  readonly #begun = new Set<number>();
+  /** The estimated bytes of all groups, and of the finished ones. */
+  #bytes = { total: 1, done: 0 };
   #weightOf: GroupWeight = () => 1;
   readonly #ranges = {
     repaired: new RangeCount(),
@@ -58,8 +60,7 @@ export class JobProgress {
 
   /** Returns the record to persist, from which the job can resume. */
   record(): RepairJobRecord {
-    const { moves } = this.#record;
-    return { ...this.#record, tookMs: this.#tookMs(), moves: sumOf(moves, this.#moving) };
+    return { ...this.#record, tookMs: this.#tookMs(), moves: this.#moves() };
   }
 
   view(node: string): Omit<RepairJobView, 'bytesPerSecond' | 'slowedBy'> {
@@ -77,7 +78,7 @@ export class JobProgress {
       resumedAtMs,
       ranges,
       ...withinDone(counts),
-      ...sumOf(this.#record.moves, this.#moving),
+      ...this.#moves(),
       step: this.#step,
       at: this.#at,
       idleMs: state === 'running' ? this.#clock.monotonicMs() - this.#movedMs : 0,
@@ -96,12 +97,12 @@ export class JobProgress {
     const total = groups.reduce((sum, group) => sum + weightOf(group), 0);
     const done = left.reduce((rest, index) => rest - weightOf(groups[index]!), total);
     this.#weightOf = weightOf;
-    this.#bytes = { total, done, group: 0 };
+    this.#bytes = { total, done };
   }
 
-  /** Sets the ranges currently being repaired. */
-  goTo(at: string, group: RepairGroup): void {
-    this.#bytes.group = this.#weightOf(group);
+  /** Begins the group at `index` in the plan. Groups begin in order, but may end in any. */
+  goTo(at: string, index: number): void {
+    this.#begun.add(index);
     this.#at = at;
   }
 
@@ -117,17 +118,17 @@ export class JobProgress {
     if (this.state === 'running') this.#step = step;
   }
 
-  /** Updates the totals of the current attempt. */
-  noteMoves(soFar: RangeRepairResult): void {
-    this.#moving = soFar;
-    this.#raiseDone(this.#bytes.done + Math.min(soFar.sentBytes, this.#bytes.group));
+  /** Updates the totals of a group's attempt. */
+  noteMoves(group: RepairGroup, soFar: RangeRepairResult): void {
+    this.#moving.set(group, soFar);
+    this.#raiseDone(this.#bytes.done + Math.min(soFar.sentBytes, this.#weightOf(group)));
     this.#recordProgress();
   }
 
   /** Adds a finished attempt to the job's totals, even if it failed. */
-  endAttempt(): void {
-    this.#set({ moves: sumOf(this.#record.moves, this.#moving) });
-    this.#moving = NOTHING_DONE;
+  endAttempt(group: RepairGroup): void {
+    this.#set({ moves: sumOf(this.#record.moves, this.#moving.get(group) ?? NOTHING_DONE) });
+    this.#moving.delete(group);
   }
 
   noteAway(node: string): void {
@@ -142,7 +143,11 @@ export class JobProgress {
 
   /** Records the outcome of the group at `index` in the plan. */
   recordGroup(group: RepairGroup, index: number, outcome: GroupOutcome): void {
-    const { counts, cursor, problem } = this.#record;
+    const { counts, problem } = this.#record;
+    this.#begun.delete(index);
+    // After a restart, the groups that this one has overtaken are repeated like failed ones.
+    let { cursor } = this.#record;
+    for (const other of this.#begun) if (other < index) cursor = cursorAfter(cursor, other, false);
     const isFailed = outcome === 'failed';
     const isCompared = typeof outcome === 'object';
     const { repaired, partial, failed } = this.#ranges;
@@ -157,7 +162,7 @@ export class JobProgress {
       cursor: cursorAfter(cursor, index, isCompared || outcome === 'alone'),
       problem: isCompared ? this.#failure : problem,
     });
-    this.#raiseDone((this.#bytes.done += this.#bytes.group));
+    this.#raiseDone((this.#bytes.done += this.#weightOf(group)));
     this.#recordProgress();
   }
 
@@ -194,6 +199,10 @@ export class JobProgress {
   #recordProgress(): void {
     this.#movedMs = this.#clock.monotonicMs();
     if (this.#record.idleRestarts > 0) this.#set({ idleRestarts: 0 });
+  }
+
+  #moves(): RangeRepairResult {
+    return [...this.#moving.values()].reduce(sumOf, this.#record.moves);
   }
 
   #tookMs(): number {

@@ -2,7 +2,7 @@ import { KvError } from '../../core/errors.js';
 import { PACE } from '../../core/pace-limits.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { ValuedRun } from '../../core/repair/slot-map.js';
-import { RING_SIZE, SLOT_SIZE, slotOf } from '../../core/ring/token.js';
+import { slotOf } from '../../core/ring/token.js';
 import { tokenOfData } from '../../core/version/data-key.js';
 import type { PacerEnv } from '../../env/pacer.js';
 import { UpkeepPacer } from '../../env/upkeep-pacer.js';
@@ -14,6 +14,7 @@ import {
   type ReadLimit,
 } from '../../store/api/access.js';
 import { tombstoneKey } from '../../store/api/format.js';
+import { tokensOf } from './repair-groups.js';
 import type { RepairStore } from './repair-store.js';
 
 /** The slots to purge with their watermarks, in ascending order, and the key to resume from. */
@@ -107,8 +108,4 @@ async function* runsWithTombstones(
     }
     if (run.to > empty.to) yield run;
   }
-}
-
-function tokensOf({ from, to }: ValuedRun): { readonly start: number; readonly end: number } {
-  return { start: from * SLOT_SIZE, end: (to * SLOT_SIZE) % RING_SIZE };
 }

@@ -13,7 +13,7 @@ export interface RepairCursor {
   readonly plan: string;
   /** Index of the first group not yet attempted. */
   readonly next: number;
-  /** Indexes of the failed groups before `next`, in ascending order. */
+  /** Indexes of the failed or unfinished groups before `next`, in ascending order. */
   readonly again: readonly number[];
 }
 

@@ -1,6 +1,10 @@
 import { leafRunsOf, type LeafRun } from '../../core/hash-tree/leaf-runs.js';
 import type { ClusterMetadata, Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
-import type { OwnedRange, RangeView } from '../../core/rebalance/owner-ranges.js';
+import {
+  rangesWithin,
+  type OwnedRange,
+  type RangeView,
+} from '../../core/rebalance/owner-ranges.js';
 import { isMovingToken, type OwnerMap, type Owners } from '../../core/rebalance/owners.js';
 import { RingPieces, type RingPiece } from '../../core/ring/ring-pieces.js';
 import { RING_SIZE, SLOT_SIZE } from '../../core/ring/token.js';
@@ -107,11 +111,11 @@ function* groupsOf(
   return groups;
 }
 
-/** Returns, for the first of several groups that differ only in their slots, the indexes of them all. */
+/** Returns the indexes of each set of several groups that differ only in their slots. */
 export function alikeGroups(
   groups: readonly RepairGroup[],
   indexes: readonly number[],
-): ReadonlyMap<number, readonly number[]> {
+): readonly (readonly number[])[] {
   const alike = new Map<string, number[]>();
   // Only a full group is followed by another with its owners, and a large cluster has none.
   for (const index of indexes) {
@@ -120,7 +124,7 @@ export function alikeGroups(
     const key = `${namespace} ${owners.join()} ${isMoving}`;
     if (alike.has(key) || runs.length >= MAX_RUNS) getOrAdd(alike, key, () => []).push(index);
   }
-  return new Map([...alike.values()].flatMap((all) => (all.length > 1 ? [[all[0]!, all]] : [])));
+  return [...alike.values()].filter(({ length }) => length > 1);
 }
 
 /**
@@ -172,10 +176,12 @@ export function groupsNow(
 /** Whether a group's owners and moving state are still correct for all its slots. */
 export function isCurrent(view: Parameters<typeof groupsNow>[0], group: RepairGroup): boolean {
   const { owners, isMoving = false } = group;
-  const now = groupsNow(view, group);
-  const isSame = (one: RepairGroup): boolean =>
-    one.owners.join() === owners.join() && (one.isMoving ?? false) === isMoving;
-  return now.length > 0 && now.every(isSame);
+  const namespace = view.metadata.namespaces.find(({ id }) => id === group.namespace);
+  if (namespace === undefined) return false;
+  const ranges = rangesWithin(view, namespace, group.runs.map(tokensOf));
+  const isSame = (now: Owners): boolean =>
+    now.write.toSorted().join() === owners.join() && isMovingToken(now) === isMoving;
+  return ranges.length > 0 && [...new Set(ranges.map((range) => range.owners))].every(isSame);
 }
 
 /**
@@ -189,6 +195,11 @@ export function driverOf(
   const alive = owners.filter(isAlive);
   const hash = murmur3_x86_32(utf8Encode(`${owners.join()} ${runs[0]?.from ?? 0}`), 0);
   return alive[hash % Math.max(1, alive.length)];
+}
+
+/** Returns the tokens of a run of slots. */
+export function tokensOf({ from, to }: LeafRun): RingPiece {
+  return { start: from * SLOT_SIZE, end: (to * SLOT_SIZE) % RING_SIZE };
 }
 
 function cutTo(
@@ -208,13 +219,7 @@ function cutTo(
 function rangesFor({ now, planned }: OwnerMap, scope: GroupScope): readonly RingPiece[] {
   const { owner, within } = scope;
   const ranges = RingPieces.of(now.ring);
-  if (within !== undefined)
-    return ranges.within(
-      within.map(({ from, to }) => ({
-        start: from * SLOT_SIZE,
-        end: (to * SLOT_SIZE) % RING_SIZE,
-      })),
-    );
+  if (within !== undefined) return ranges.within(within.map(tokensOf));
   if (owner === undefined) return ranges.all();
   return ranges.within([...now.rangesOf(owner), ...(planned?.placement.rangesOf(owner) ?? [])]);
 }

@@ -7,6 +7,7 @@ import type { RepairJobView } from '../../core/repair/repair-views.js';
 import { SLOT_COUNT, SLOT_SIZE } from '../../core/ring/token.js';
 import { nextTurn } from '../../env/incremental.js';
 import { pause } from '../../env/pause.js';
+import { eachAtOnce } from '../../stdx/at-once.js';
 import { hex32 } from '../../stdx/bytes.js';
 import { onAbort } from '../../stdx/on-abort.js';
 import { dataOfSlots } from '../../store/api/access.js';
@@ -43,6 +44,18 @@ export interface RepairJobParts
   readonly counters: RepairMetrics;
 }
 
+/** Groups of a job, by their indexes in ascending order. */
+interface Batch {
+  readonly indexes: readonly number[];
+  /** The sets of them that are first compared as one. */
+  readonly alike: readonly (readonly number[])[];
+  readonly atOnce: number;
+}
+
+interface Failure {
+  readonly problem: string;
+}
+
 /** Maximum attempts per group. */
 const TRIES = 3;
 const GROUPS_PER_TURN = 256;
@@ -66,6 +79,8 @@ export class RepairJob {
   #groups: readonly RepairGroup[] = [];
   /** Owners of the current group. */
   #owners: readonly NodeId[] = [];
+  /** The attempts in progress, which share the job's rate. */
+  #attempts = 0;
 
   constructor(parts: RepairJobParts, { number, record }: KeptRepairJob) {
     this.id = record.id;
@@ -221,46 +236,91 @@ export class RepairJob {
       groupWeights(joinedView(metadata), ownId, store.counts),
     );
     if (this.#parts.repairs.awaitsShorterGrace()) await this.#awaitShorterGrace();
-    const alike = alikeGroups(this.#groups, left);
-    const equal = new Map<number, ComparedGroup>();
-    for (const index of left) {
-      // Yield now and then: groups without live owners fail without any I/O, and would block the
-      // event loop.
-      if ((index + 1) % GROUPS_PER_TURN === 0) await nextTurn(this.#parts.clock);
+    for await (const batch of this.#batchesOf(left)) await this.#repairBatch(batch);
+  }
+
+  /** Cuts the groups into batches of one namespace, or of several small ones. */
+  async *#batchesOf(left: readonly number[]): AsyncGenerator<Batch, void, undefined> {
+    const { from, atOnce } = REPAIR_LIMITS.manyNamespaces;
+    const namespaces = byNamespace(this.#groups, left);
+    const areMany = namespaces.length >= from;
+    let small: Batch[] = [];
+    const together = (): Batch => ({
+      indexes: small.flatMap(({ indexes }) => indexes),
+      alike: small.flatMap(({ alike }) => alike),
+      atOnce,
+    });
+    for (const indexes of namespaces) {
       if (this.#isStopped()) return;
+      const alike = alikeGroups(this.#groups, indexes);
+      const isSmall = (areMany || alike.length > 0) && (await this.#isSmall(indexes));
+      const batch = { indexes, alike: isSmall ? alike : [], atOnce: 1 };
+      const waits = areMany && isSmall;
+      if (waits && small.push(batch) < atOnce) continue;
+      if (small.length > 0) yield together();
+      small = [];
+      if (!waits) yield batch;
+    }
+    if (small.length > 0) yield together();
+  }
+
+  /** Judges a namespace by this node's part of it, so it must own one of the groups. */
+  async #isSmall(indexes: readonly number[]): Promise<boolean> {
+    const { store, ownId } = this.#parts;
+    const own = indexes.find((index) => this.#groups[index]!.owners.includes(ownId));
+    if (own === undefined) return false;
+    const whole = dataOfSlots(this.#groups[own]!.namespace, { from: 0, to: SLOT_COUNT });
+    const bytes = await store.engine.approximateSize(whole).catch(expected);
+    // The repairs report a store that has failed.
+    return !(bytes instanceof KvError) && bytes <= REPAIR_LIMITS.smallNamespaceBytes;
+  }
+
+  async #repairBatch({ indexes, alike, atOnce }: Batch): Promise<void> {
+    const equal = new Map<number, ComparedGroup>();
+    await eachAtOnce(alike, atOnce, (some) => this.#compareTogether(some, equal));
+    await eachAtOnce(this.#untilStopped(indexes), atOnce, async (index) => {
       const group = this.#groups[index]!;
       const names = group.owners.map((nodeId) => this.#parts.peers.nameOf(nodeId)).join(' ');
       const at = `0x${hex32((group.runs[0]?.from ?? 0) * SLOT_SIZE)} ${names}`;
-      this.#progress.goTo(at, group);
-      const together = alike.get(index);
-      if (together !== undefined) await this.#compareTogether(together, equal);
+      this.#progress.goTo(at, index);
+      // Yield now and then: groups without live owners fail without any I/O, and would block the
+      // event loop.
+      if ((index + 1) % GROUPS_PER_TURN < atOnce) await nextTurn(this.#parts.clock);
       const end = equal.get(index);
       const outcome = end ? this.#count(end, true) : await this.#repair(group, at);
       if (outcome === undefined) return;
-      this.#progress.recordGroup(group, index, outcome);
+      // Another group may have replaced the problem meanwhile.
+      if (typeof outcome === 'object' && 'problem' in outcome) {
+        this.#progress.noteProblem(outcome.problem);
+        this.#progress.recordGroup(group, index, 'failed');
+      } else this.#progress.recordGroup(group, index, outcome);
       this.#saver.saveSoon();
+    });
+  }
+
+  *#untilStopped(indexes: readonly number[]): Generator<number, void, undefined> {
+    for (const index of indexes) {
+      if (this.#isStopped()) return;
+      yield index;
     }
   }
 
   /**
-   * Repairs groups with the same owners as one if they are small and in sync, and adds them to `equal`.
+   * Repairs groups with the same owners as one if they are in sync, and adds them to `equal`.
    * Each repair takes five round trips and a synced write on every owner, however little it finds.
    */
   async #compareTogether(
     indexes: readonly number[],
     equal: Map<number, ComparedGroup>,
   ): Promise<void> {
-    const { store, repairs } = this.#parts;
+    if (this.#isStopped()) return;
     const groups = indexes.map((index) => this.#groups[index]!);
     const { namespace, owners, isMoving } = groups[0]!;
-    if (!owners.every((nodeId) => repairs.isAlive(nodeId))) return;
     const runs = neighboursJoined(groups.flatMap((one) => one.runs));
     const all = { namespace, owners, isMoving, runs, ranges: rangesOf(groups) };
     try {
-      const whole = dataOfSlots(namespace, { from: 0, to: SLOT_COUNT });
-      if ((await store.engine.approximateSize(whole)) > REPAIR_LIMITS.smallNamespaceBytes) return;
       const end = await this.#compare(all, true);
-      if (end === 'alone' || !end.isWhole) return;
+      if (end === 'alone' || end.refusals.size > 0) return;
       for (const [at, index] of indexes.entries())
         equal.set(index, at === 0 ? end : { ...end, ...NOTHING_DONE });
     } catch (error) {
@@ -270,16 +330,18 @@ export class RepairJob {
   }
 
   /** Repairs one group with retries. Returns undefined if the job is stopped first. */
-  async #repair(group: RepairGroup, at: string): Promise<GroupOutcome | undefined> {
+  async #repair(group: RepairGroup, at: string): Promise<GroupOutcome | Failure | undefined> {
     if (this.#isGone(group)) return 'alone';
     const { signal } = this.#abort;
+    let problem = '';
     for (let tries = 1; tries <= TRIES && !this.#isStopped(); tries++) {
       try {
         return this.#count(await this.#compareOnce(group), tries === TRIES);
       } catch (error) {
         if (!(error instanceof KvError)) throw error;
         if (this.#isStopped()) return undefined;
-        this.#progress.noteProblem(`${at}: ${error.message}`);
+        problem = `${at}: ${error.message}`;
+        this.#progress.noteProblem(problem);
         this.#saver.saveSoon();
         this.#parts.counters.failures.inc();
         // The owners are unlikely to return before the next attempt.
@@ -288,7 +350,7 @@ export class RepairJob {
       this.#progress.waitAt('retry');
       if (tries < TRIES) await pause(this.#parts.clock, REPAIR_LIMITS.againMs, signal);
     }
-    return this.#isStopped() ? undefined : 'failed';
+    return this.#isStopped() ? undefined : { problem };
   }
 
   /**
@@ -311,22 +373,25 @@ export class RepairJob {
     for (const nodeId of group.owners)
       if (!this.#parts.repairs.isAlive(nodeId))
         this.#progress.noteAway(this.#parts.peers.nameOf(nodeId));
+    this.#attempts += 1;
     try {
       return await this.#parts.repairs.run(group, {
         signal: this.#abort.signal,
         bytesPerSecond: PACE.repair.max,
+        sharedBy: () => Math.max(1, this.#attempts),
         isRequested: true,
         expectsEqual,
         onStep: (step) => {
           this.#progress.stepTo(step);
         },
         onDone: (soFar) => {
-          this.#progress.noteMoves(soFar);
+          this.#progress.noteMoves(group, soFar);
           this.#saver.saveSoon();
         },
       });
     } finally {
-      this.#progress.endAttempt();
+      this.#attempts -= 1;
+      this.#progress.endAttempt(group);
     }
   }
 
@@ -378,4 +443,18 @@ export class RepairJob {
   #emitEvent(severity: 'info' | 'warn', message: string): void {
     this.#parts.events.emit({ kind: 'repair', severity, message });
   }
+}
+
+/** Cuts the indexes wherever the namespace of their groups changes. */
+function byNamespace(
+  groups: readonly RepairGroup[],
+  indexes: readonly number[],
+): readonly (readonly number[])[] {
+  const cut: number[][] = [];
+  for (const index of indexes) {
+    const last = cut.at(-1);
+    if (last && groups[last[0]!]!.namespace === groups[index]!.namespace) last.push(index);
+    else cut.push([index]);
+  }
+  return cut;
 }
