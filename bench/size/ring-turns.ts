@@ -196,7 +196,7 @@ class ChangingNode {
     const tasks = new TaskGroup(this.#cluster.parts.clock);
     const follower = new PlanFollower({
       ...{ ...this.#cluster.parts, ownId: this.#joiner.nodeId, epochOf: () => Infinity },
-      ...{ clear: () => nextTurn(), tasks },
+      ...{ clear: () => nextTurn(), fetch: () => nextTurn(new Map()), tasks },
       metadata: { current: () => this.#log.view(), subscribe: this.#log.subscribe.bind(this.#log) },
       liveness: { ...this.#cluster.parts.liveness, hasFailedLog: () => false },
       repairs: { run: () => nextTurn(), copyLogs: () => nextTurn(), pace: { slowness: () => '' } },

@@ -1,5 +1,5 @@
 import { expected, KvError } from '../../core/errors.js';
-import { leafRunsOf, leavesIn, type LeafRun } from '../../core/hash-tree/leaf-runs.js';
+import { leavesIn } from '../../core/hash-tree/leaf-runs.js';
 import { LIMITS } from '../../core/limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
@@ -7,15 +7,15 @@ import { memberOf } from '../../core/metadata/member-of.js';
 import { isCovered, isFenced } from '../../core/rebalance/fencing.js';
 import { forgottenMembers } from '../../core/rebalance/forgotten.js';
 import { movingRanges, type OwnedRange } from '../../core/rebalance/owner-ranges.js';
-import type { Owners } from '../../core/rebalance/owners.js';
 import type { PlanReport } from '../../core/rebalance/plan-views.js';
 import type { TopologyPlan } from '../../core/rebalance/topology-plan.js';
+import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
+import { storedBytes } from '../../core/ring/bytes-of-ring.js';
+import type { NodeReport } from '../../core/views/node-views.js';
 import { inBackground, nextTurn } from '../../env/incremental.js';
 import type { PacerEnv } from '../../env/pacer.js';
 import { pause } from '../../env/pause.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
-import { utf8Encode } from '../../stdx/bytes.js';
-import { murmur3_x86_32 } from '../../stdx/murmur3.js';
 import { each, type Steps } from '../../stdx/steps.js';
 import { namesText } from '../../stdx/wording.js';
 import type { GroupRepairs } from '../repair/group-repair.js';
@@ -23,6 +23,16 @@ import type { ContextParts, PeerDirectory } from '../services.js';
 import type { GainedSlots } from './cleared-slots.js';
 import { driverOf, sharersOf, type DriverLiveness } from './driver-choice.js';
 import { gainedRuns } from './gained-runs.js';
+import {
+  alikeSets,
+  gainersOf,
+  mergedGroup,
+  moverOf,
+  movingGroups,
+  sumOf,
+  type MovingGroup,
+  type MovingRuns,
+} from './moving-groups.js';
 import { revisedRuns } from './plan-revision.js';
 import { PlanState } from './plan-state.js';
 import type { PlanTracker } from './plan-tracker.js';
@@ -38,6 +48,10 @@ export interface PlanFollowerParts
   };
   /** Durably deletes this node's stale data in the given slots. */
   readonly clear: (slots: GainedSlots, signal: AbortSignal) => Promise<unknown>;
+  /** Collects the reports of these nodes, omitting any that do not respond. */
+  readonly fetch: (
+    nodeIds: readonly NodeId[],
+  ) => Promise<ReadonlyMap<NodeId, Pick<NodeReport, 'usage'>>>;
   readonly tracker: Pick<PlanTracker, 'add' | 'report'>;
 }
 
@@ -161,13 +175,49 @@ export class PlanFollower {
     const groups = await inBackground(this.#parts, this.#listOwnGroups(view, isDriver, absent));
     state.ranges = sumOf(groups);
     state.rangesDone = sumOf(groups.filter((group) => state.has(group.key)));
-    const left = groups.filter((group) => !state.has(group.key));
+    const open = groups.filter((group) => !state.has(group.key));
+    const left = open.length > FEW_GROUPS ? await this.#mergeSmall(view, open, state) : open;
     await this.#copyLogs(view, left, state);
     await this.#moveAll(view, left, state);
     state.isDone = groups.every((group) => state.has(group.key)) && !state.signal.aborted;
     if (state.isDone) state.corrupt.clear();
     state.isDriven = state.isDone && isDriver;
     if (state.isDriven) state.standsInFor = absent;
+  }
+
+  /**
+   * Merges the groups with the same owners in each small namespace, because a repair takes several round
+   * trips and a synced write on every owner, however little it moves. One old owner tells the size.
+   */
+  async #mergeSmall(
+    { metadata }: ClusterView,
+    groups: readonly MovingGroup[],
+    state: PlanState,
+  ): Promise<readonly MovingGroup[]> {
+    const { liveness, fetch } = this.#parts;
+    const sets = await inBackground(this.#parts, alikeSets(groups));
+    const sources = sets.map(
+      ([first, second]) =>
+        second && first?.owners.old.toSorted().find((nodeId) => liveness.stateOf(nodeId) === 'up'),
+    );
+    const unknown = [...new Set(sources)].flatMap((id) =>
+      id === undefined || state.small.has(id) ? [] : [id],
+    );
+    const reports = unknown.length > 0 ? await fetch(unknown) : undefined;
+    const ids = new Map(metadata.namespaces.map(({ name, id }) => [name, id]));
+    for (const nodeId of unknown) {
+      const held = reports?.get(nodeId)?.usage?.namespaces ?? [];
+      const small = held.filter((one) => storedBytes(one) <= REPAIR_LIMITS.smallNamespaceBytes);
+      state.small.set(nodeId, new Set(small.flatMap(({ name }) => ids.get(name) ?? [])));
+    }
+    const replaced = new Map<MovingGroup, readonly MovingGroup[]>();
+    const merging = each(sets, (alike, at) => {
+      if (state.small.get(sources[at] ?? '')?.has(alike[0]!.namespace) !== true) return;
+      for (const group of alike)
+        replaced.set(group, group === alike[0] ? [mergedGroup(alike)] : []);
+    });
+    await inBackground(this.#parts, merging);
+    return groups.flatMap((group) => replaced.get(group) ?? group);
   }
 
   /** Lets the sources that give much of their data send it for all groups at once. @throws KvError */
@@ -245,7 +295,7 @@ export class PlanFollower {
         state.corrupt.set(group.key, end.message);
       else state.corrupt.delete(group.key);
       if (why === undefined) {
-        state.finish(group.key);
+        for (const key of group.merged ?? [group.key]) state.finish(key);
         state.rangesDone += group.ranges;
       } else failed.set(group, why);
       state.waitsFor = why ?? failed.values().next().value ?? '';
@@ -391,64 +441,10 @@ export class PlanFollower {
   }
 }
 
-function sumOf(groups: readonly MovingGroup[]): number {
-  return groups.reduce((sum, { ranges }) => sum + ranges, 0);
-}
-
 type Stream = Parameters<PlanState['stream']>[1] & object;
 
-/** Slots of one namespace that have the same old owners and the same new owners. */
-interface MovingGroup extends MovingRuns {
-  readonly key: string;
-  readonly namespace: number;
-}
-
-interface MovingRuns {
-  readonly owners: Owners;
-  readonly runs: readonly LeafRun[];
-  /** Number of ring ranges in the group. */
-  readonly ranges: number;
-}
+/** So few groups gain too little by merging to pay for the reports that it needs. */
+const FEW_GROUPS = 4 * LIMITS.planGroupsAtOnce;
 
 /** Groups start one after another, because their first steps run code that is not compiled yet. */
 const START_GAP_MS = { min: 5, max: 400 };
-
-/** Maximum slot runs per group. It bounds the work between the points at which a move can stop. */
-const MAX_RUNS = 64;
-
-/** Groups a namespace's moving ranges, in ring order. */
-function* movingGroups(ranges: readonly OwnedRange[], isOwn: (group: MovingRuns) => boolean) {
-  const open = new Map<Owners, { runs: LeafRun[]; ranges: number }>();
-  const groups: { owners: Owners; runs: LeafRun[]; ranges: number }[] = [];
-  yield* each(ranges, ({ start, end, owners }) => {
-    if (owners.old === owners.next) return;
-    let group = open.get(owners);
-    if (group === undefined || group.runs.length >= MAX_RUNS) {
-      const fresh = { owners, runs: [], ranges: 0 };
-      open.set(owners, fresh);
-      groups.push(fresh);
-      group = fresh;
-    }
-    group.runs.push(...leafRunsOf(start, end));
-    group.ranges += 1;
-  });
-  const own: MovingRuns[] = [];
-  yield* each(groups, (group) => isOwn(group) && own.push(group));
-  return own;
-}
-
-/** Returns the new owners that were not owners before the plan. */
-function gainersOf({ old, next }: Owners): readonly NodeId[] {
-  return next.filter((nodeId) => !old.includes(nodeId));
-}
-
-/**
- * Picks the same one of the candidates on every node. A gaining node moves a group if there is one,
- * so that most data crosses the network only once.
- */
-function moverOf({ runs }: MovingRuns, candidates: readonly NodeId[]): NodeId | undefined {
-  if (candidates.length === 0) return undefined;
-  const sorted = candidates.toSorted();
-  const hash = murmur3_x86_32(utf8Encode(`${sorted.join()} ${runs[0]?.from ?? 0}`), 0);
-  return sorted[hash % sorted.length];
-}

@@ -12,6 +12,8 @@ export class PlanState {
   /** Completed groups, keyed by namespace and slot runs. */
   readonly #done: Set<string>;
   readonly copied: CopiedSlots;
+  /** The namespaces that are small on each source that was asked. */
+  readonly small = new Map<NodeId, ReadonlySet<number>>();
   isDone = false;
   /** Whether this node has cleared the ranges that it gains in the next step. */
   hasRoom = false;
@@ -63,6 +65,7 @@ export class PlanState {
 
   finish(group: string): void {
     this.#done.add(group);
+    this.corrupt.delete(group);
   }
 
   /** Records a group's active stream, or clears it if `stream` is undefined. */

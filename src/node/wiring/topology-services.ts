@@ -59,6 +59,7 @@ export function wireTopology(
     repairs,
     tracker,
     epochOf,
+    fetch,
     clear: (slots, signal) => clearOnce({ store, clock, clear }, slots, signal),
   });
   const hasDriven = follower.hasDriven.bind(follower);

@@ -84,6 +84,7 @@ export class DrivenPlan {
       },
       events: { emit: () => undefined },
       clear: async () => undefined,
+      fetch: async () => new Map(),
     });
     this.driver = new PlanDriver({
       ...common,
