@@ -1,28 +1,18 @@
 import { FEED_LIMITS } from '../../core/feed/feed-limits.js';
-import { formatRateLimit } from '../../core/rate-limit.js';
-import type { NamespaceChange, NamespaceView } from '../../core/views/namespace-views.js';
+import { NAMESPACE_OPTIONS, type OptionEdits } from '../../core/metadata/namespace-options.js';
+import type { NamespaceView } from '../../core/views/namespace-views.js';
 import { exactDuration } from '../../stdx/duration.js';
 import { exactSize } from '../../stdx/size.js';
 import type { SettingTexts } from '../setting-change.js';
 
-type Alteration = Partial<Extract<NamespaceChange, { action: 'alter' }>>;
-
-/** The settings of a namespace that move no data. */
+/** The options of a namespace, by the names of their flags. */
 export function namespaceTexts(view: NamespaceView): SettingTexts {
-  const { defaultTtlMs, changesMs, changesBytes = FEED_LIMITS.sizeBytes.default } = view;
-  return {
-    'default-ttl': defaultTtlMs === undefined ? 'none' : exactDuration(defaultTtlMs),
-    'default-consistency': view.defaultLevel,
-    limit: formatRateLimit(view.limit),
-    'key-limit': formatRateLimit(view.keyLimit),
-    compression: view.compression ?? 'none',
-    changes: changesMs === undefined ? 'off' : exactDuration(changesMs),
-    'changes-size': exactSize(changesBytes),
-  };
+  const rows = Object.values(NAMESPACE_OPTIONS);
+  return Object.fromEntries(rows.map(({ flag, format }) => [flag, format(view)]));
 }
 
 /** Says which data an alter makes the nodes delete, or delete sooner. */
-export function alterLosses(before: NamespaceView, wanted: Alteration): readonly string[] {
+export function alterLosses(before: NamespaceView, wanted: OptionEdits): readonly string[] {
   const {
     name,
     changesMs: keptMs,

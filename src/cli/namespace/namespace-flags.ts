@@ -5,6 +5,12 @@ import { FEED_LIMITS } from '../../core/feed/feed-limits.js';
 import { LIMITS } from '../../core/limits.js';
 import type { NamespaceSpec } from '../../core/metadata/cluster-metadata.js';
 import { isName } from '../../core/metadata/names.js';
+import {
+  mapOptions,
+  NAMESPACE_OPTIONS,
+  type OptionEdits,
+  type OptionFlags,
+} from '../../core/metadata/namespace-options.js';
 import { parseCompression } from '../../core/metadata/namespaces.js';
 import { parseRateLimit, RATE_COUNT_MAX, type RateLimit } from '../../core/rate-limit.js';
 import type { DescribeView } from '../../core/views/describe-views.js';
@@ -27,7 +33,7 @@ export const NAMESPACE_FLAG = {
 };
 
 /** A namespace's default consistency level. */
-export const DEFAULT_LEVEL_FLAG = {
+const DEFAULT_LEVEL_FLAG = {
   'default-consistency': Flags.custom({
     helpValue: 'LEVEL',
     summary: 'consistency level for requests that do not set one',
@@ -35,7 +41,7 @@ export const DEFAULT_LEVEL_FLAG = {
   })(),
 };
 
-export const COMPRESSION_FLAG = {
+const COMPRESSION_FLAG = {
   compression: Flags.custom({
     helpValue: 'snappy|none',
     summary: 'how nodes compress values on disk and in backups',
@@ -44,7 +50,7 @@ export const COMPRESSION_FLAG = {
 };
 
 /** A namespace's change feed. */
-export const CHANGES_FLAGS = {
+const CHANGES_FLAGS = {
   changes: Flags.custom<number | 'off'>({
     helpValue: 'TIME|off',
     summary: 'how long the change feed keeps a change, such as 24h',
@@ -89,12 +95,27 @@ const limitFlag = Flags.custom<RateLimit | 'off'>({
 });
 
 /** A namespace's rate limits. */
-export const LIMIT_FLAGS = {
+const LIMIT_FLAGS = {
   limit: limitFlag({ summary: 'operations that each node admits, such as 2000/s, 100/m or 5/h' }),
   'key-limit': limitFlag({
     summary: 'writes to one key or hash tag that each node admits, such as 500/s',
   }),
 };
+
+/** The flags of a namespace's options, except the default TTL, which each command describes itself. */
+export const OPTION_FLAGS = {
+  ...DEFAULT_LEVEL_FLAG,
+  ...LIMIT_FLAGS,
+  ...COMPRESSION_FLAG,
+  ...CHANGES_FLAGS,
+};
+
+/** Returns the options that a command's flags give. */
+export function editsIn(flags: OptionFlags): OptionEdits {
+  return mapOptions(
+    (name) => flags[NAMESPACE_OPTIONS[name].flag as keyof OptionFlags],
+  ) as OptionEdits;
+}
 
 /** @throws KvError KV_USAGE */
 export function parseLimitFlag(name: string, text: string): RateLimit | 'off' {

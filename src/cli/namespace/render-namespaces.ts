@@ -1,5 +1,6 @@
 import { restoreText, unfinishedRestore } from '../../core/backup/restore-state.js';
 import { FEED_LIMITS } from '../../core/feed/feed-limits.js';
+import type { OptionName } from '../../core/metadata/namespace-options.js';
 import { formatRateLimit, hasLimits } from '../../core/rate-limit.js';
 import type {
   ModeView,
@@ -58,7 +59,7 @@ const LIMIT_COLUMNS: readonly Column<SizedNamespace>[] = [
 
 /** Renders a namespace's properties, one per line. */
 export function renderNamespace(namespace: SizedNamespace, options: RenderOptions): string {
-  const { name, copies, defaultLevel, id, restore, limit, keyLimit, compression } = namespace;
+  const { name, copies, defaultLevel, id, restore } = namespace;
   return document([
     options.paint('bold', cleanText(name)),
     `  replication  ${replicationText(namespace)}`,
@@ -67,15 +68,28 @@ export function renderNamespace(namespace: SizedNamespace, options: RenderOption
     `  consistency  ${defaultLevel}`,
     `  mode         ${modeText(namespace)}`,
     `  id           ${id}`,
-    ...(compression === undefined ? [] : [`  compression  ${compression}`]),
-    ...(namespace.changesMs === undefined ? [] : [`  changes      ${changesText(namespace)}`]),
-    ...(limit === undefined ? [] : [`  limit        ${formatRateLimit(limit)} per node`]),
-    ...(keyLimit === undefined ? [] : [`  key limit    ${formatRateLimit(keyLimit)} per node`]),
+    ...Object.values(optionLines(namespace)).filter((line) => line !== undefined),
     ...(restore === undefined ? [] : [`  restore      ${cleanText(restoreText(restore))}`]),
     ...(namespace.keys === undefined
       ? []
       : [`  keys         ${keysText(namespace)}`, `  size         ${sizeText(namespace)}`]),
   ]);
+}
+
+/** The options that have no line of their own in `optionLines`. */
+type ShownElsewhere = 'defaultTtlMs' | 'defaultLevel' | 'changesBytes';
+
+/** The lines of the options that are shown only while they are set. */
+function optionLines(
+  namespace: SizedNamespace,
+): Record<Exclude<OptionName, ShownElsewhere>, string | undefined> {
+  const { compression, changesMs, limit, keyLimit } = namespace;
+  return {
+    compression: compression && `  compression  ${compression}`,
+    changesMs: changesMs === undefined ? undefined : `  changes      ${changesText(namespace)}`,
+    limit: limit && `  limit        ${formatRateLimit(limit)} per node`,
+    keyLimit: keyLimit && `  key limit    ${formatRateLimit(keyLimit)} per node`,
+  };
 }
 
 /** Renders a namespace change and the resulting settings. */

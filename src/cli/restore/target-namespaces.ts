@@ -1,5 +1,11 @@
 import { badUsage, KvError } from '../../core/errors.js';
 import type { Namespace, NamespaceSpec } from '../../core/metadata/cluster-metadata.js';
+import {
+  NAMESPACE_OPTIONS,
+  OPTION_NAMES,
+  optionsOf,
+  type OptionName,
+} from '../../core/metadata/namespace-options.js';
 import { checkNamespaceName, DEFAULT_NAMESPACE } from '../../core/metadata/namespaces.js';
 import { limitsText } from '../../core/rate-limit.js';
 import type { DescribeView } from '../../core/views/describe-views.js';
@@ -59,7 +65,7 @@ export function planTarget(
   const replication =
     existing === undefined ? placed(wanted, described, chosen === undefined) : existing.replication;
   const isBlank =
-    existing?.name === DEFAULT_NAMESPACE.name && hasDefaultsOf(existing, DEFAULT_NAMESPACE);
+    existing?.name === DEFAULT_NAMESPACE.name && hasOptionsOf(existing, DEFAULT_NAMESPACE);
   const spec =
     existing === undefined || isBlank ? fitted({ ...wanted, replication }, described) : existing;
   return {
@@ -70,14 +76,13 @@ export function planTarget(
   };
 }
 
-function hasDefaultsOf(a: NamespaceSpec, b: NamespaceSpec): boolean {
-  return (
-    a.defaultLevel === b.defaultLevel &&
-    a.defaultTtlMs === b.defaultTtlMs &&
-    a.compression === b.compression &&
-    (b.changesMs === undefined || a.changesMs === b.changesMs) &&
-    limitsText(a) === limitsText(b)
-  );
+/** Of the change feed, only a retention that `b` has is compared. */
+function hasOptionsOf(a: NamespaceSpec, b: NamespaceSpec): boolean {
+  return OPTION_NAMES.every((name) => {
+    if (name === 'changesBytes' || (name === 'changesMs' && b.changesMs === undefined)) return true;
+    const { format } = NAMESPACE_OPTIONS[name];
+    return format(a) === format(b);
+  });
 }
 
 function changeOf(
@@ -85,21 +90,8 @@ function changeOf(
   spec: NamespaceSpec,
 ): NamespaceChange | undefined {
   if (existing === undefined) return { action: 'create', namespace: spec };
-  const { name, defaultTtlMs, defaultLevel, limit, keyLimit, compression } = spec;
-  const { changesMs, changesBytes } = spec;
-  return hasDefaultsOf(existing, spec)
-    ? undefined
-    : {
-        action: 'alter',
-        name,
-        defaultTtlMs,
-        defaultLevel,
-        limit,
-        keyLimit,
-        compression,
-        changesMs,
-        changesBytes,
-      };
+  if (hasOptionsOf(existing, spec)) return undefined;
+  return { action: 'alter', name: spec.name, ...optionsOf(spec) };
 }
 
 /** Checks the data centres of a new namespace. A sole data centre may take the place of another. */
@@ -121,7 +113,7 @@ function placed(
 
 /** Drops a home or a default level that the replicas cannot provide. */
 function fitted(spec: NamespaceSpec, described: DescribeView): NamespaceSpec {
-  const { name, mode, replication, defaultTtlMs, limit, keyLimit, compression } = spec;
+  const { name, mode, replication } = spec;
   const counts = replicationNow(spec, described);
   const dcs = Object.keys(counts);
   const keepsHome = spec.home === undefined || dcs.includes(spec.home);
@@ -132,20 +124,18 @@ function fitted(spec: NamespaceSpec, described: DescribeView): NamespaceSpec {
   let { defaultLevel } = spec;
   if (defaultLevel === 'local-serial' && home === undefined) defaultLevel = 'serial';
   if (replicas < (LEVEL_REPLICAS.get(defaultLevel) ?? 0)) defaultLevel = 'all';
-  return {
-    name,
-    mode,
-    home,
-    replication,
-    defaultTtlMs,
-    defaultLevel,
-    limit,
-    keyLimit,
-    compression,
-    changesMs: spec.changesMs,
-    changesBytes: spec.changesBytes,
-  };
+  return { name, mode, home, replication, ...optionsOf(spec), defaultLevel };
 }
+
+/** The options that `differences` does not list by their flags. It leaves out the change feed. */
+const WORDED_APART: readonly OptionName[] = [
+  'defaultLevel',
+  'defaultTtlMs',
+  'limit',
+  'keyLimit',
+  'changesMs',
+  'changesBytes',
+];
 
 function differences(
   wanted: NamespaceSpec,
@@ -164,7 +154,10 @@ function differences(
     ['default level', spec.defaultLevel],
     ['default TTL', spec.defaultTtlMs === undefined ? 'none' : formatDuration(spec.defaultTtlMs)],
     ['limit', limitsText(spec)],
-    ['compression', spec.compression ?? 'none'],
+    ...OPTION_NAMES.filter((name) => !WORDED_APART.includes(name)).map((name) => {
+      const { flag, format } = NAMESPACE_OPTIONS[name];
+      return [flag, format(spec)] as const;
+    }),
   ];
   const before = settingsOf(wanted);
   return settingsOf(actual).flatMap(([setting, value], at) =>

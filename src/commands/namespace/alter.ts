@@ -6,11 +6,9 @@ import { describedEndpoint } from '../../cli/member-endpoint.js';
 import { alterLosses, namespaceTexts } from '../../cli/namespace/alter-effects.js';
 import { changeNamespace, printChanged } from '../../cli/namespace/change-namespace.js';
 import {
-  CHANGES_FLAGS,
-  COMPRESSION_FLAG,
-  DEFAULT_LEVEL_FLAG,
   defaultTtlFlag,
-  LIMIT_FLAGS,
+  editsIn,
+  OPTION_FLAGS,
   replicationFlag,
   replicationIn,
   replicationNow,
@@ -27,16 +25,7 @@ import type { DescribeView } from '../../core/views/describe-views.js';
 import type { NamespaceView } from '../../core/views/namespace-views.js';
 
 /** The flags of changes that move no data. */
-const SETTING_FLAGS = [
-  'default-ttl',
-  'no-default-ttl',
-  'default-consistency',
-  'limit',
-  'key-limit',
-  'compression',
-  'changes',
-  'changes-size',
-];
+const SETTING_FLAGS = ['default-ttl', 'no-default-ttl', ...Object.keys(OPTION_FLAGS)];
 
 /** Flags for the plan that a replication change requires. */
 const REPLICATION_FLAGS = {
@@ -96,10 +85,7 @@ If the default level would come to depend on the link between data centres, add 
       exclusive: ['no-default-ttl'],
     }),
     'no-default-ttl': Flags.boolean({ summary: 'never expire values written without --ttl' }),
-    ...DEFAULT_LEVEL_FLAG,
-    ...LIMIT_FLAGS,
-    ...COMPRESSION_FLAG,
-    ...CHANGES_FLAGS,
+    ...OPTION_FLAGS,
     ...REPLICATION_FLAGS,
   };
 
@@ -121,19 +107,8 @@ If the default level would come to depend on the link between data centres, add 
       (name) => flags[name],
     );
     if (planFlag !== undefined) throw badUsage(`--${planFlag} needs --replication or --home`);
-    const defaultTtlMs = flags['no-default-ttl'] ? 'none' : flags['default-ttl'];
-    const defaultLevel = flags['default-consistency'];
-    const { limit, 'key-limit': keyLimit, compression } = flags;
-    const { changes: changesMs, 'changes-size': changesBytes } = flags;
-    const settings = {
-      defaultTtlMs,
-      defaultLevel,
-      limit,
-      keyLimit,
-      compression,
-      changesMs,
-      changesBytes,
-    } as const;
+    const defaultTtl = flags['no-default-ttl'] ? 'none' : flags['default-ttl'];
+    const settings = editsIn({ ...flags, 'default-ttl': defaultTtl });
     if (Object.values(settings).every((one) => one === undefined))
       throw badUsage('no changes were specified', {
         hints: ['kv help namespace alter'],

@@ -2,16 +2,15 @@ import { Args, Flags } from '@oclif/core';
 import { ClientCommand } from '../../cli/client-command.js';
 import { changeNamespace, printChanged } from '../../cli/namespace/change-namespace.js';
 import {
-  CHANGES_FLAGS,
-  COMPRESSION_FLAG,
-  DEFAULT_LEVEL_FLAG,
   defaultTtlFlag,
-  LIMIT_FLAGS,
+  editsIn,
+  OPTION_FLAGS,
   replicationFlag,
   replicationIn,
 } from '../../cli/namespace/namespace-flags.js';
 import { badUsage } from '../../core/errors.js';
-import { defaultLevelOf, parseMode } from '../../core/mode-rules.js';
+import { newOptions } from '../../core/metadata/namespaces.js';
+import { parseMode } from '../../core/mode-rules.js';
 
 /** Creates a namespace. */
 export default class NamespaceCreate extends ClientCommand {
@@ -49,10 +48,7 @@ The mode cannot be changed later. With lww, the last write wins. With serial, ev
     'default-ttl': defaultTtlFlag({
       summary: 'time to live for values written without --ttl [default: no expiry]',
     }),
-    ...DEFAULT_LEVEL_FLAG,
-    ...LIMIT_FLAGS,
-    ...COMPRESSION_FLAG,
-    ...CHANGES_FLAGS,
+    ...OPTION_FLAGS,
   };
 
   protected override readonly writes = true;
@@ -70,13 +66,7 @@ The mode cannot be changed later. With lww, the last write wins. With serial, ev
           mode,
           home,
           replication: choice === undefined ? undefined : replicationIn(choice, described),
-          defaultTtlMs: flags['default-ttl'],
-          defaultLevel: flags['default-consistency'] ?? defaultLevelOf(mode),
-          limit: flags.limit === 'off' ? undefined : flags.limit,
-          keyLimit: flags['key-limit'] === 'off' ? undefined : flags['key-limit'],
-          compression: flags.compression === 'none' ? undefined : flags.compression,
-          changesMs: flags.changes === 'off' ? undefined : flags.changes,
-          changesBytes: flags['changes-size'],
+          ...newOptions(mode, editsIn(flags)),
         },
       })),
     );

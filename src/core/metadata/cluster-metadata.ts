@@ -1,4 +1,3 @@
-import type { NamespaceLimits } from '../rate-limit.js';
 import type { BackupChange, ScheduleState } from '../backup/schedule.js';
 import type { PlannedChange, PlanStep, TopologyPlan } from '../rebalance/topology-plan.js';
 import type {
@@ -8,6 +7,7 @@ import type {
   SecurityState,
 } from '../security/security-state.js';
 import type { ClusterSettings } from '../settings.js';
+import type { NamespaceOptions } from './namespace-options.js';
 
 /** 16 random hex digits, never reused after a removal. */
 export type NodeId = string;
@@ -65,23 +65,13 @@ export const NAMESPACE_MODES = ['lww', 'serial', 'siblings'] as const;
 export type NamespaceMode = (typeof NAMESPACE_MODES)[number];
 
 /** The requested configuration of a namespace. */
-export interface NamespaceSpec extends NamespaceLimits {
+export interface NamespaceSpec extends NamespaceOptions {
   readonly name: string;
   readonly mode: NamespaceMode;
   /** `serial` only: the data centre whose majority decides. If absent, all replicas vote. */
   readonly home?: string | undefined;
   /** Replicas per data centre. Undefined means the cluster default in every data centre. */
   readonly replication: Readonly<Record<string, number>> | undefined;
-  /** TTL for a put that specifies none. Undefined means no expiry. */
-  readonly defaultTtlMs: number | undefined;
-  /** Consistency level for an operation that specifies none. */
-  readonly defaultLevel: string;
-  /** How nodes compress its values on disk. Absent means not at all. */
-  readonly compression?: 'snappy' | undefined;
-  /** How long its change feed keeps a change. Absent while the feed is off. */
-  readonly changesMs?: number | undefined;
-  /** The most that the feed takes on each node. Absent for the default. */
-  readonly changesBytes?: number | undefined;
 }
 
 /**
@@ -226,8 +216,8 @@ export type MetadataChange =
   | { readonly kind: 'open' }
   | { readonly kind: 'set-settings'; readonly settings: ClusterSettings }
   | { readonly kind: 'create-namespace'; readonly namespace: NamespaceSpec }
-  /** Replaces all defaults and limits. */
-  | ({ readonly kind: 'alter-namespace'; readonly id: number } & NamespaceDefaults)
+  /** Replaces all options. */
+  | ({ readonly kind: 'alter-namespace'; readonly id: number } & NamespaceOptions)
   | { readonly kind: 'drop-namespace'; readonly id: number }
   | ({ readonly kind: 'hand-over-notes'; readonly feed: number } & NoteOrigin)
   | {
@@ -324,18 +314,6 @@ export type ChangeOf<K extends MetadataChange['kind']> = Extract<MetadataChange,
 
 /** The outcome of a plan. */
 export type PlanEnd = 'done' | 'cancelled';
-
-/** The namespace settings that can be altered without moving data. */
-export type NamespaceDefaults = Pick<
-  NamespaceSpec,
-  | 'defaultTtlMs'
-  | 'defaultLevel'
-  | 'limit'
-  | 'keyLimit'
-  | 'compression'
-  | 'changesMs'
-  | 'changesBytes'
->;
 
 /** One decided step of the log: entry N+1 applies to state N only. */
 export interface MetadataEntry {

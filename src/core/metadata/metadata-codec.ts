@@ -42,6 +42,7 @@ import {
   type Shape,
 } from './json-reader.js';
 import { formatOfEntry } from './metadata-format.js';
+import { STORED_OPTIONS } from './namespace-options.js';
 import { readNode, NODE_FIELDS } from './node-json.js';
 
 /** Encodes an entry for disk and wire as canonical JSON, so that equal entries have equal bytes. */
@@ -137,24 +138,12 @@ const readSettings: Read<ClusterSettings> = objectOf({
   graceChange: optional(objectOf({ atMs: count, formerAgeMs: count })),
 });
 
-const readRateLimit = objectOf({ count, periodMs: count });
-
-const NAMESPACE_DEFAULTS = {
-  defaultTtlMs: orUndefined(count),
-  defaultLevel: text,
-  limit: optional(readRateLimit),
-  keyLimit: optional(readRateLimit),
-  compression: optional(oneOf(['snappy'] as const)),
-  changesMs: optional(count),
-  changesBytes: optional(count),
-};
-
 const NAMESPACE_SPEC = {
   name: text,
   mode: oneOf(NAMESPACE_MODES),
   home: optional(text),
   replication: orUndefined(mapOf(count)),
-  ...NAMESPACE_DEFAULTS,
+  ...STORED_OPTIONS,
 };
 
 const readRestore: Read<NamespaceRestore> = objectOf({
@@ -199,7 +188,7 @@ const CHANGES = {
   open: {},
   'set-settings': { settings: readSettings },
   'create-namespace': { namespace: objectOf(NAMESPACE_SPEC) },
-  'alter-namespace': { id: count, ...NAMESPACE_DEFAULTS },
+  'alter-namespace': { id: count, ...STORED_OPTIONS },
   'drop-namespace': { id: count },
   'hand-over-notes': { feed: count, ...NOTE_ORIGIN },
   'set-restore': { namespaceIds: counts, restore: orUndefined(readRestore) },

@@ -1,6 +1,6 @@
 import { usesBucket } from '../backup/backup-spec.js';
-import { hasLimits } from '../rate-limit.js';
 import type { ClusterMetadata, MetadataChange, MetadataEntry } from './cluster-metadata.js';
+import { formatOfOptions } from './namespace-options.js';
 
 /** The first metadata format that has each kind of change. */
 const FORMATS: Readonly<Record<MetadataChange['kind'], number>> = {
@@ -48,7 +48,10 @@ const FORMATS: Readonly<Record<MetadataChange['kind'], number>> = {
   'remove-dc': 7,
 };
 
-/** The first metadata format that has each field or value that was added to an older kind. */
+/**
+ * The first metadata format that has each field or value that was added to an older kind. The
+ * options of a namespace have theirs in `NAMESPACE_OPTIONS`.
+ */
 const SINCE = {
   forgottenLeave: 4,
   automaticPause: 4,
@@ -58,11 +61,8 @@ const SINCE = {
   initialNodes: 7,
   routerRevocation: 7,
   stagingDuringPlan: 7,
-  rateLimits: 7,
   replacementInPlace: 8,
   bucketSchedule: 8,
-  compression: 8,
-  feed: 9,
 } as const;
 
 /**
@@ -71,24 +71,20 @@ const SINCE = {
  * several additions needs the newest of them.
  */
 export function formatOf(change: MetadataChange): number {
-  if (change.kind === 'create-namespace' && change.namespace.changesMs !== undefined)
-    return SINCE.feed;
-  if (change.kind === 'alter-namespace' && change.changesMs !== undefined) return SINCE.feed;
+  if (change.kind === 'create-namespace') {
+    const modeFormat = change.namespace.mode === 'lww' ? FORMATS[change.kind] : SINCE.modes;
+    return Math.max(modeFormat, formatOfOptions(change.namespace));
+  }
+  if (change.kind === 'alter-namespace')
+    return Math.max(FORMATS[change.kind], formatOfOptions(change));
   if (change.kind === 'stage-join' && change.alias !== undefined) return SINCE.replacementInPlace;
   if (withoutDerived(change) !== change) return DERIVED_SINCE;
   if (change.kind === 'schedule-backups' && change.schedule && usesBucket(change.schedule.order))
     return SINCE.bucketSchedule;
-  if (change.kind === 'create-namespace' && change.namespace.compression !== undefined)
-    return SINCE.compression;
-  if (change.kind === 'alter-namespace' && change.compression !== undefined)
-    return SINCE.compression;
   if (change.kind === 'init' && change.initialNodes !== undefined) return SINCE.initialNodes;
   if (change.kind === 'revoke-certs' && change.holder === 'router') return SINCE.routerRevocation;
   if ('duringPlan' in change && change.duringPlan !== undefined) return SINCE.stagingDuringPlan;
-  if (change.kind === 'create-namespace' && hasLimits(change.namespace)) return SINCE.rateLimits;
-  if (change.kind === 'alter-namespace' && hasLimits(change)) return SINCE.rateLimits;
   if (change.kind === 'init' && change.stage !== undefined) return SINCE.initialStage;
-  if (change.kind === 'create-namespace' && change.namespace.mode !== 'lww') return SINCE.modes;
   if (change.kind === 'stage-replication' && change.home !== undefined) return SINCE.homeChange;
   if (change.kind === 'stage-leave' && change.isForgotten !== undefined)
     return SINCE.forgottenLeave;

@@ -4,16 +4,22 @@ import { namesText } from '../../stdx/wording.js';
 import { badUsage, KvError } from '../errors.js';
 import { checkFeedSettings } from '../feed/feed-state.js';
 import { LIMITS } from '../limits.js';
-import { levelRefusal } from '../mode-rules.js';
+import { defaultLevelOf, levelRefusal } from '../mode-rules.js';
 import { checkLimits } from '../rate-limit.js';
 import type {
   ChangeOf,
   ClusterMetadata,
   Namespace,
-  NamespaceDefaults,
+  NamespaceMode,
   NamespaceSpec,
 } from './cluster-metadata.js';
 import { isName, NAME_RULE } from './names.js';
+import {
+  editedOptions,
+  optionsOf,
+  type OptionEdits,
+  type NamespaceOptions,
+} from './namespace-options.js';
 import { effectiveReplication, ringMembers } from './replication.js';
 import { isLockName } from './restart-lease.js';
 
@@ -74,6 +80,11 @@ export const compressedIds = memoize(
     new Set(namespaces.filter((one) => one.compression !== undefined).map(({ id }) => id)),
 );
 
+/** Returns the options of a new namespace: the defaults of its mode, after the edits. */
+export function newOptions(mode: NamespaceMode, edits: OptionEdits): NamespaceOptions {
+  return editedOptions({ defaultTtlMs: undefined, defaultLevel: defaultLevelOf(mode) }, edits);
+}
+
 /**
  * Adds a namespace.
  * @throws KvError KV_NAMESPACE_EXISTS, KV_USAGE, KV_LEVEL_UNKNOWN, KV_LEVEL_NOT_HERE
@@ -93,26 +104,15 @@ export function createNamespace(state: ClusterMetadata, spec: NamespaceSpec): Cl
 }
 
 /**
- * Changes a namespace's defaults and limits without affecting existing records.
+ * Changes a namespace's options without affecting existing records.
  * @throws KvError as `createNamespace` does
  */
 export function alterNamespace(
   state: ClusterMetadata,
-  change: NamespaceDefaults & Pick<Namespace, 'id'>,
+  change: NamespaceOptions & Pick<Namespace, 'id'>,
 ): ClusterMetadata {
-  const { id, defaultTtlMs, defaultLevel, limit, keyLimit, compression } = change;
-  const { changesMs, changesBytes } = change;
-  const before = namespaceWithId(state, id);
-  const after: Namespace = {
-    ...before,
-    defaultTtlMs,
-    defaultLevel,
-    limit,
-    keyLimit,
-    compression,
-    changesMs,
-    changesBytes,
-  };
+  const before = namespaceWithId(state, change.id);
+  const after: Namespace = { ...before, ...optionsOf(change) };
   checkDefaults(after);
   checkLevel(state, after);
   return { ...state, namespaces: state.namespaces.map((one) => (one === before ? after : one)) };

@@ -1,9 +1,5 @@
-import type {
-  NamespaceDefaults,
-  NamespaceRestore,
-  NamespaceSpec,
-} from '../metadata/cluster-metadata.js';
-import type { RateLimit } from '../rate-limit.js';
+import type { NamespaceRestore, NamespaceSpec } from '../metadata/cluster-metadata.js';
+import type { OptionEdits } from '../metadata/namespace-options.js';
 
 /** A namespace with its actual replica counts. */
 export interface NamespaceView extends NamespaceSpec {
@@ -26,18 +22,7 @@ export interface NamespacesView {
 /** A request to change a namespace. `alter` leaves omitted settings unchanged. */
 export type NamespaceChange =
   | { readonly action: 'create'; readonly namespace: NamespaceSpec }
-  | {
-      readonly action: 'alter';
-      readonly name: string;
-      /** `none`: values do not expire unless the put sets a TTL. */
-      readonly defaultTtlMs: NamespaceDefaults['defaultTtlMs'] | 'none';
-      readonly defaultLevel: string | undefined;
-      readonly limit?: RateLimit | 'off' | undefined;
-      readonly keyLimit?: RateLimit | 'off' | undefined;
-      readonly compression?: NamespaceSpec['compression'] | 'none';
-      readonly changesMs?: number | 'off' | undefined;
-      readonly changesBytes?: number | undefined;
-    }
+  | ({ readonly action: 'alter'; readonly name: string } & OptionEdits)
   | { readonly action: 'drop'; readonly name: string };
 
 /** The result of a namespace change. */

@@ -5,6 +5,7 @@ import type {
   Namespace,
 } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
+import { editedOptions } from '../../core/metadata/namespace-options.js';
 import { createNamespace, namespaceNamed } from '../../core/metadata/namespaces.js';
 import { effectiveReplication } from '../../core/metadata/replication.js';
 import type { Requester } from '../../core/security/requester.js';
@@ -89,22 +90,7 @@ function entryOf(change: NamespaceChange, before: Namespace | undefined): Metada
   if (change.action === 'create') return { kind: 'create-namespace', namespace: change.namespace };
   assert(before !== undefined, 'the namespace was looked up');
   if (change.action === 'drop') return { kind: 'drop-namespace', id: before.id };
-  const { defaultTtlMs = before.defaultTtlMs, defaultLevel = before.defaultLevel } = change;
-  const { limit = before.limit, keyLimit = before.keyLimit } = change;
-  const { compression = before.compression } = change;
-  const { changesMs = before.changesMs } = change;
-  const { changesBytes = changesMs === 'off' ? undefined : before.changesBytes } = change;
-  return {
-    kind: 'alter-namespace',
-    id: before.id,
-    defaultTtlMs: defaultTtlMs === 'none' ? undefined : defaultTtlMs,
-    defaultLevel,
-    limit: limit === 'off' ? undefined : limit,
-    keyLimit: keyLimit === 'off' ? undefined : keyLimit,
-    compression: compression === 'none' ? undefined : compression,
-    changesMs: changesMs === 'off' ? undefined : changesMs,
-    changesBytes,
-  };
+  return { kind: 'alter-namespace', id: before.id, ...editedOptions(before, change) };
 }
 
 function viewOf(state: ClusterMetadata, { feed: _, ...namespace }: Namespace): NamespaceView {

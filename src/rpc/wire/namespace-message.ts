@@ -1,9 +1,16 @@
 import { canonicalLevel } from '../../core/consistency-level.js';
 import { badUsage } from '../../core/errors.js';
 import { NAMESPACE_MODES } from '../../core/metadata/cluster-metadata.js';
-import { parseCompression } from '../../core/metadata/namespaces.js';
-import { defaultLevelOf } from '../../core/mode-rules.js';
-import { hasLimits, type RateLimit } from '../../core/rate-limit.js';
+import {
+  mapOptions,
+  NAMESPACE_OPTIONS,
+  OPTION_NAMES,
+  removes,
+  type OptionEdits,
+  type OptionName,
+} from '../../core/metadata/namespace-options.js';
+import { newOptions, parseCompression } from '../../core/metadata/namespaces.js';
+import type { RateLimit } from '../../core/rate-limit.js';
 import type { Need } from '../../core/security/authorize.js';
 import type {
   NamespaceChange,
@@ -22,8 +29,7 @@ import { required } from './required.js';
 import { wordOf } from './words.js';
 
 /** They make an older node refuse an action, instead of ignoring its options. */
-export const ACTION_SUFFIXES = /-with-(?:limits|compression|changes)/g;
-const OFF = { count: 0, periodMs: 0 };
+const ACTION_SUFFIXES = new RegExp(suffixesOf(OPTION_NAMES).join('|'), 'g');
 
 const modeOf = wordOf(...NAMESPACE_MODES);
 
@@ -76,91 +82,76 @@ function namespaceFromMessage(message: Namespace): NamespaceView {
   };
 }
 
+type SentOptions = Partial<Pick<ChangeNamespaceRequest, OptionName>>;
+
 /** Builds a `ChangeNamespace` request. */
 export function changeToMessage(change: NamespaceChange): ChangeNamespaceRequest {
-  const message = withoutOptions(change);
-  if (change.action === 'drop') return message;
-  const options = change.action === 'create' ? change.namespace : change;
-  const { compression, changesBytes } = options;
-  const changesMs = options.changesMs === 'off' ? 0 : options.changesMs;
-  let action = message.action + (hasLimits(options) ? '-with-limits' : '');
-  if (compression !== undefined) action += '-with-compression';
-  if ((changesMs ?? changesBytes) !== undefined) action += '-with-changes';
-  const [limit, keyLimit] = [options.limit, options.keyLimit].map((one) =>
-    one === 'off' ? OFF : one,
-  );
-  return { ...message, action, limit, keyLimit, compression, changesMs, changesBytes };
+  switch (change.action) {
+    case 'create': {
+      const { name, mode, home, replication = {} } = change.namespace;
+      const action = mode === 'lww' ? 'create' : `create-${mode}`;
+      return { name, home, replication, ...actionWith(action, change.namespace) };
+    }
+    case 'alter':
+      return { name: change.name, replication: {}, ...actionWith('alter', change) };
+    case 'drop':
+      return { name: change.name, replication: {}, ...actionWith('drop', {}) };
+  }
 }
 
-function withoutOptions(change: NamespaceChange): ChangeNamespaceRequest {
-  const { action } = change;
-  switch (action) {
-    case 'create': {
-      const { name, mode, home, replication = {}, defaultTtlMs, defaultLevel } = change.namespace;
-      return {
-        action: mode === 'lww' ? action : `create-${mode}`,
-        name,
-        home,
-        replication,
-        defaultTtlMs,
-        defaultLevel,
-      };
-    }
-    case 'alter': {
-      const { name, defaultTtlMs: ttl, defaultLevel = '' } = change;
-      const defaultTtlMs = ttl === 'none' ? 0 : ttl;
-      return { action, name, replication: {}, defaultTtlMs, defaultLevel };
-    }
-    case 'drop':
-      return {
-        action,
-        name: change.name,
-        replication: {},
-        defaultTtlMs: undefined,
-        defaultLevel: '',
-      };
-  }
+/** Returns a request's options, and its action with their suffixes. */
+function actionWith(
+  action: string,
+  edits: OptionEdits,
+): Pick<ChangeNamespaceRequest, 'action' | OptionName> {
+  const given = OPTION_NAMES.filter((name) => edits[name] !== undefined);
+  const sent = mapOptions((name) =>
+    removes(edits, name) ? NAMESPACE_OPTIONS[name].off?.sent : edits[name],
+  ) as SentOptions;
+  return {
+    ...sent,
+    action: action + suffixesOf(given).join(''),
+    defaultLevel: sent.defaultLevel ?? '',
+  };
+}
+
+function suffixesOf(names: readonly OptionName[]): readonly string[] {
+  return [...new Set(names.flatMap((name) => NAMESPACE_OPTIONS[name].suffix ?? []))];
+}
+
+/** Returns the action of a `ChangeNamespace` request without its suffixes. */
+export function plainAction({ action }: ChangeNamespaceRequest): string {
+  return action.replace(ACTION_SUFFIXES, '');
 }
 
 /** Parses a `ChangeNamespace` request. @throws KvError KV_USAGE for an unknown action */
 export function changeFromMessage(message: ChangeNamespaceRequest): NamespaceChange {
-  const { name, home, replication, defaultTtlMs, limit, keyLimit, changesMs, changesBytes } =
-    message;
-  const defaultLevel = canonicalLevel(message.defaultLevel);
-  const action = message.action.replace(ACTION_SUFFIXES, '');
-  const compression = message.compression ? parseCompression(message.compression) : undefined;
+  const { name, home, replication } = message;
+  const action = plainAction(message);
+  const edits = editsOf({
+    ...message,
+    defaultLevel: canonicalLevel(message.defaultLevel),
+    compression: message.compression && parseCompression(message.compression),
+  });
   switch (action) {
     case 'create':
     case 'create-serial':
     case 'create-siblings': {
       const mode = action === 'create' ? 'lww' : modeOf(action.slice('create-'.length));
       const isRequested = Object.keys(replication).length > 0;
+      // A TTL or limit of zero means off only in an alter. Here it stays, and is out of range.
+      const { defaultTtlMs, limit, keyLimit } = message;
       const namespace = {
         name,
         mode,
         ...(home === undefined ? {} : { home }),
         replication: isRequested ? replication : undefined,
-        defaultTtlMs,
-        defaultLevel: defaultLevel === '' ? defaultLevelOf(mode) : defaultLevel,
-        limit,
-        keyLimit,
-        compression: compression === 'none' ? undefined : compression,
-        changesMs: changesMs === 0 ? undefined : changesMs,
-        changesBytes,
+        ...newOptions(mode, { ...edits, defaultTtlMs, limit, keyLimit }),
       } as const;
       return { action: 'create', namespace };
     }
     case 'alter':
-      return {
-        action,
-        name,
-        defaultTtlMs: defaultTtlMs === 0 ? 'none' : defaultTtlMs,
-        defaultLevel: defaultLevel === '' ? undefined : defaultLevel,
-        compression,
-        changesMs: changesMs === 0 ? 'off' : changesMs,
-        changesBytes,
-        ...alteredLimits(message),
-      };
+      return { action, name, ...edits };
     case 'drop':
       return { action, name };
     default:
@@ -170,18 +161,26 @@ export function changeFromMessage(message: ChangeNamespaceRequest): NamespaceCha
   }
 }
 
-/** Returns what a `ChangeNamespace` request needs: the fields decide, whatever suffix its action has. */
-export function changeNeed(message: ChangeNamespaceRequest): Need {
-  const action = message.action.replace(ACTION_SUFFIXES, '');
-  if (action === 'alter') return { ...operating(message.name), limits: alteredLimits(message) };
-  return operating(action === 'drop' ? message.name : undefined);
+/** Reads a request's options without checking them. An empty text means that none is given. */
+function editsOf(message: SentOptions): OptionEdits {
+  return mapOptions((name) => {
+    const { off } = NAMESPACE_OPTIONS[name];
+    const value = message[name];
+    if (value === undefined || value === '') return undefined;
+    const isRemoved = typeof value === 'object' ? isOff(value) : value === off?.sent;
+    return isRemoved ? off?.word : value;
+  }) as OptionEdits;
 }
 
-function alteredLimits({ limit, keyLimit }: ChangeNamespaceRequest): NonNullable<Need['limits']> {
-  return { limit: isOff(limit) ? 'off' : limit, keyLimit: isOff(keyLimit) ? 'off' : keyLimit };
+/** Returns what a `ChangeNamespace` request needs: the fields decide, whatever suffix its action has. */
+export function changeNeed(message: ChangeNamespaceRequest): Need {
+  const action = plainAction(message);
+  if (action !== 'alter') return operating(action === 'drop' ? message.name : undefined);
+  const { limit, keyLimit } = editsOf(message);
+  return { ...operating(message.name), limits: { limit, keyLimit } };
 }
 
 /** Whether a limit of a `ChangeNamespace` request removes the limit. */
-export function isOff(limit: RateLimit | undefined): boolean {
-  return limit?.count === 0 && limit.periodMs === 0;
+export function isOff(limit: RateLimit): boolean {
+  return limit.count === 0 && limit.periodMs === 0;
 }

@@ -1,12 +1,21 @@
-import { formatRateLimit, type RateLimit } from '../../core/rate-limit.js';
+import {
+  NAMESPACE_OPTIONS,
+  OPTION_NAMES,
+  type OptionName,
+} from '../../core/metadata/namespace-options.js';
+import { formatRateLimit } from '../../core/rate-limit.js';
 import type { Action } from '../../core/security/rights.js';
 import { SETTING_NAMES } from '../../core/settings.js';
-import { AdminService, type ChangeTopologyRequest } from '../../generated/kv/v1/admin.js';
+import {
+  AdminService,
+  type ChangeNamespaceRequest,
+  type ChangeTopologyRequest,
+} from '../../generated/kv/v1/admin.js';
 import type { BackupRequest } from '../../generated/kv/v1/backup.js';
 import { RestoreService } from '../../generated/kv/v1/restore.js';
 import { SecurityService } from '../../generated/kv/v1/security.js';
 import { UsersService } from '../../generated/kv/v1/users.js';
-import { ACTION_SUFFIXES, isOff } from '../../rpc/wire/namespace-message.js';
+import { isOff, plainAction } from '../../rpc/wire/namespace-message.js';
 import { withoutCredentials } from '../../stdx/wording.js';
 import type { ObservedCall } from './call-observer.js';
 import { methodName } from './forwarded-call.js';
@@ -42,8 +51,11 @@ function option(name: string, value: string | number | undefined): string | unde
   return value === undefined || value === '' ? undefined : `${name}=${value}`;
 }
 
-function rate(name: string, limit: RateLimit | undefined): string | undefined {
-  return option(name, limit && formatRateLimit(isOff(limit) ? undefined : limit));
+function namespaceOption(name: OptionName, change: ChangeNamespaceRequest): string | undefined {
+  const { audited } = NAMESPACE_OPTIONS[name];
+  const value = change[name];
+  if (typeof value !== 'object') return option(audited, value);
+  return option(audited, formatRateLimit(isOff(value) ? undefined : value));
 }
 
 function replicas(replication: Readonly<Record<string, number>>): string | undefined {
@@ -105,16 +117,10 @@ const DESCRIBERS: ReadonlyMap<string, Describer> = new Map([
   describer(AdminService.changeTopology, 'cluster', topologyAction),
   describer(AdminService.changeNamespace, 'namespace', (change) =>
     auditedAction(
-      change.action.replace(ACTION_SUFFIXES, ''),
+      plainAction(change),
       change.name,
       replicas(change.replication),
-      option('ttl-ms', change.defaultTtlMs),
-      option('level', change.defaultLevel),
-      rate('limit', change.limit),
-      rate('key-limit', change.keyLimit),
-      option('compression', change.compression),
-      option('changes-ms', change.changesMs),
-      option('changes-bytes', change.changesBytes),
+      ...OPTION_NAMES.map((name) => namespaceOption(name, change)),
     ),
   ),
   describer(AdminService.settings, 'cluster', ({ values, dryRun }) =>
