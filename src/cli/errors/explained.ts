@@ -1,4 +1,4 @@
-import { ALERTS, isAlertCode, type AlertCode, type AlertRow } from '../../core/alert-codes.js';
+import { ALERTS, isAlertCode, type AlertCode, type AlertText } from '../../core/alert-codes.js';
 import { badUsage, ERRORS, isErrorCode, type ErrorCode, type ErrorRow } from '../../core/errors.js';
 import { nearest } from '../../stdx/nearest.js';
 import { nextCommands, nextStep } from './next-commands.js';
@@ -6,7 +6,7 @@ import { nextCommands, nextStep } from './next-commands.js';
 /** An error or alert code with its documentation. */
 export type ExplainedCode =
   | ({ readonly kind: 'error'; readonly code: ErrorCode } & SuggestedCommands & ErrorRow)
-  | ({ readonly kind: 'alert'; readonly code: AlertCode } & SuggestedCommands & AlertRow);
+  | ({ readonly kind: 'alert'; readonly code: AlertCode } & SuggestedCommands & AlertText);
 
 interface SuggestedCommands {
   /** Suggested commands. */
@@ -44,5 +44,6 @@ function lookUp(code: string): ExplainedCode | undefined {
       commands: nextCommands(code),
     };
   if (!isAlertCode(code)) return undefined;
-  return { kind: 'alert', code, ...ALERTS[code], commands: nextCommands(code) };
+  const { means, next } = ALERTS[code];
+  return { kind: 'alert', code, means, next, commands: nextCommands(code) };
 }

@@ -1,4 +1,4 @@
-import type { AlertCode, AlertRow } from '../../core/alert-codes.js';
+import type { AlertCode, AlertText } from '../../core/alert-codes.js';
 import type { ErrorCode, ErrorRow } from '../../core/errors.js';
 import { wrapText } from '../../host/text-width.js';
 import { adviceLines, document } from '../output/lines.js';
@@ -20,7 +20,7 @@ export function renderErrorRow(code: ErrorCode, row: ErrorRow, options: RenderOp
 }
 
 /** One row of the table of alerts and warnings. */
-export function renderAlertRow(code: AlertCode, row: AlertRow, options: RenderOptions): string {
+export function renderAlertRow(code: AlertCode, row: AlertText, options: RenderOptions): string {
   const kind = 'alert or warning, not a request failure';
   return document([
     ...meaning(code, row, options),
@@ -31,17 +31,17 @@ export function renderAlertRow(code: AlertCode, row: AlertRow, options: RenderOp
 
 /** Renders every code and its meaning, one per line. */
 export function renderCodes(
-  rows: readonly (AlertRow & { readonly code: string })[],
+  rows: readonly (AlertText & { readonly code: string })[],
   options: RenderOptions,
 ): string {
   const columns = [
     { title: 'CODE', cell: ({ code }: { readonly code: string }) => code },
-    { title: 'MEANS', cell: ({ means }: AlertRow) => means },
+    { title: 'MEANS', cell: ({ means }: AlertText) => means },
   ];
   return document(renderTable(columns, rows, options));
 }
 
-function meaning(code: string, row: AlertRow, options: RenderOptions): readonly string[] {
+function meaning(code: string, row: AlertText, options: RenderOptions): readonly string[] {
   return [
     options.paint('bold', code),
     ...labelled('means', row.means, options.width),

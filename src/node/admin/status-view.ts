@@ -1,10 +1,10 @@
+import { ALERTS, isAlertCode } from '../../core/alert-codes.js';
 import { unfinishedByNode } from '../../core/backup/restore-state.js';
 import { reportedFailures } from '../../core/latency/failures.js';
 import type { ClusterMetadata, Member } from '../../core/metadata/cluster-metadata.js';
 import { missingNodes } from '../../core/metadata/initial-nodes.js';
 import { DEFAULT_NAMESPACE, namespaceNamed } from '../../core/metadata/namespaces.js';
 import { copiesByCentre, type CentreCopies } from '../../core/metadata/replication.js';
-import { SECURITY_ALERTS } from '../../core/security/security-summary.js';
 import { isRequested } from '../../core/views/job-views.js';
 import type { NodeReport, NodeView, OperationView } from '../../core/views/node-views.js';
 import type { AlertView, Health, RangesView, StatusView } from '../../core/views/status-views.js';
@@ -101,45 +101,14 @@ export function* healthView(
     missingNodes(metadata) > 0 ||
     unfinishedByNode(metadata) !== undefined ||
     lacksFirstVote({ opened: metadata.opened, alerts });
-  const health = isWaiting ? 'CRITICAL' : healthOf(ranges, !alerts.every(isInformational));
+  const health = isWaiting ? 'CRITICAL' : healthOf(ranges, alerts.some(degradesHealth));
   return { health, ranges, voters, nodes, alerts };
 }
 
-/** Alerts for states that an operator requested, or that are normal in a new or trial cluster. */
-const INFORMATIONAL_ALERTS = [
-  'KV_FEWER_COPIES',
-  'KV_NODE_DRAINED',
-  'KV_NODE_MAINTENANCE',
-  'KV_PLAN_PAUSED',
-  'KV_RESTORE_UNFINISHED',
-  'KV_MIXED_RELEASES',
-  'KV_RACK_DIFFERS',
-  'KV_SCRUB_LATE',
-];
-
-/** At severity `warn`, these alerts report disk damage that left all data readable. */
-const INFORMATIONAL_DISK_ALERTS = ['KV_ROTTEN_COPIES', 'KV_SEGMENTS_STUCK'];
-
-/**
- * Whether an alert is informational and does not degrade health. Any unavailable replicas are
- * counted separately.
- */
-function isInformational({ code, severity }: AlertView): boolean {
-  if (SECURITY_ALERTS.includes(code) || code === 'KV_CLIENT_LIMIT') return severity === 'warn';
-  // A failed backup is retried, and degrades health only once it is overdue.
-  if (code === 'KV_BACKUP_FAILED') return true;
-  // The traffic is the application's choice, and every replica is available.
-  if (code === 'KV_HOT_KEY') return true;
-  // Scripts wait for HEALTHY, and a slow replica is still available.
-  if (code === 'KV_NODE_SLOW' || code === 'KV_LATENCY_HIGH') return true;
-  // Every replica is available, and the backlog may last as long as the load.
-  if (code === 'KV_BACKLOG_GROWING') return true;
-  // Writes still work, and the disk may stay this way for good.
-  if (code === 'KV_DISK_PINNED' || code === 'KV_DISK_LOW') return true;
-  return (
-    INFORMATIONAL_ALERTS.includes(code) ||
-    (INFORMATIONAL_DISK_ALERTS.includes(code) && severity === 'warn')
-  );
+/** An alert that has an error's code, such as `KV_DISK_FULL`, always degrades the health. */
+function degradesHealth({ code, severity }: AlertView): boolean {
+  const degrades = isAlertCode(code) ? ALERTS[code].degrades : 'always';
+  return degrades === 'always' || (degrades === 'if-bad' && severity === 'bad');
 }
 
 function healthOf(ranges: RangesView, hasProblem: boolean): Health {
