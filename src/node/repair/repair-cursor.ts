@@ -20,6 +20,8 @@ export interface RepairCursor {
 /** Maximum number of failed groups to persist. With more, a resumed job starts over. */
 const MAX_FAILED_GROUPS = 4096;
 const PLAN_KEY = { hi: 0x6b76_7265, lo: 0x7061_6972 };
+/** In this order, they give the text of `canonicalJson`, which is slow for the runs of many namespaces. */
+const PLAN_FIELDS = ['from', 'indexes', 'isMoving', 'namespace', 'owners', 'ranges', 'runs', 'to'];
 
 /** Returns the cursor for a new job. */
 export function cursorAt(groups: readonly RepairGroup[]): RepairCursor {
@@ -67,7 +69,8 @@ export function groupsLeft(
  * release resumes.
  */
 function planName(groups: readonly RepairGroup[]): string {
-  const text = canonicalJson(groups.length <= GROUPS_AT_ONCE ? groups : sumsOf(groups));
+  const isShort = groups.length <= GROUPS_AT_ONCE;
+  const text = isShort ? JSON.stringify(groups, PLAN_FIELDS) : canonicalJson(sumsOf(groups));
   const { hi, lo } = hash64(utf8Encode(text), PLAN_KEY);
   return hex32(hi) + hex32(lo);
 }

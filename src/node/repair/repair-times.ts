@@ -1,6 +1,7 @@
 import { SlotMap, type SlotRun } from '../../core/repair/slot-map.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
 import type { BatchOperation } from '../../env/storage.js';
+import { getOrAdd } from '../../stdx/maps.js';
 import {
   checkServed,
   writeSystemKeys,
@@ -37,6 +38,8 @@ export function isMisdated(atMs: number, nowMs: number): boolean {
 export class RepairTimes {
   readonly #parts: RepairTimesParts;
   readonly #times = new Map<number, SlotMap>();
+  /** What `oldest` has found since a namespace last changed. Every report asks it about every group. */
+  readonly #oldest = new Map<number, WeakMap<readonly SlotRun[], number>>();
   #recovered: Promise<void> | undefined;
 
   constructor(parts: RepairTimesParts) {
@@ -58,7 +61,11 @@ export class RepairTimes {
   oldest(namespace: number, runs: readonly SlotRun[]): number {
     const map = this.#times.get(namespace);
     if (map === undefined) return 0;
-    return runs.reduce((min, run) => Math.min(min, map.lowest(run)), Infinity);
+    const known = getOrAdd(this.#oldest, namespace, () => new WeakMap());
+    const atMs =
+      known.get(runs) ?? runs.reduce((min, run) => Math.min(min, map.lowest(run)), Infinity);
+    known.set(runs, atMs);
+    return atMs;
   }
 
   /**
@@ -69,8 +76,10 @@ export class RepairTimes {
     await this.recover();
     const map = this.#mapOf(namespace);
     const nowMs = this.#parts.clock.wallMs();
-    for (const part of runs.flatMap((run) => map.within(run)))
-      if (part.value < atMs || isMisdated(part.value, nowMs)) map.set(part, Math.max(0, atMs));
+    const older = runs
+      .flatMap((run) => map.within(run))
+      .filter(({ value }) => value < atMs || isMisdated(value, nowMs));
+    this.#set(namespace, older, atMs);
     await this.#write(namespace);
   }
 
@@ -83,7 +92,7 @@ export class RepairTimes {
     const map = this.#mapOf(namespace);
     const unknown = runs.flatMap((run) => map.within(run).filter(({ value }) => value === 0));
     if (unknown.length === 0) return;
-    for (const run of unknown) map.set(run, Math.max(0, atMs));
+    this.#set(namespace, unknown, atMs);
     await this.#write(namespace);
   }
 
@@ -93,9 +102,8 @@ export class RepairTimes {
    */
   async forget(namespace: number, runs: readonly SlotRun[]): Promise<void> {
     await this.recover();
-    const map = this.#times.get(namespace);
-    if (map === undefined) return;
-    for (const run of runs) map.set(run, 0);
+    if (!this.#times.has(namespace)) return;
+    this.#set(namespace, runs, 0);
     const { store, clock } = this.#parts;
     await writeWithRetry(store, () => [this.#operation(namespace)], clock);
   }
@@ -104,12 +112,19 @@ export class RepairTimes {
     for await (const { key, value } of this.#parts.store.scan(REPAIR_TIMES)) {
       const namespace = namespaceOfKey(key);
       const runs = unsealRuns(key, value);
+      this.#oldest.delete(namespace);
       if (runs === undefined)
         this.#parts.log.warn('resetting the corrupt repair times of a namespace', {
           namespace,
         });
       else this.#times.set(namespace, new SlotMap(runs));
     }
+  }
+
+  #set(namespace: number, runs: readonly SlotRun[], atMs: number): void {
+    const map = this.#mapOf(namespace);
+    for (const run of runs) map.set(run, Math.max(0, atMs));
+    this.#oldest.delete(namespace);
   }
 
   #mapOf(namespace: number): SlotMap {

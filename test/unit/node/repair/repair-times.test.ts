@@ -20,3 +20,17 @@ it('repair times are read again after a failed read', async () => {
   await times.recover();
   expect(times.oldest(1, runs)).toBe(5);
 });
+
+it('the oldest time of the same runs follows every change', async () => {
+  const { store, clock, log } = await StoreUnderTest.open();
+  const times = new RepairTimes({ store, clock, log: log.logger('repair') });
+  const runs = [{ from: 0, to: 8 }];
+  await times.note(1, [{ from: 0, to: 4 }], 5);
+  expect(times.oldest(1, runs)).toBe(0);
+  await times.begin(1, runs, 3);
+  expect(times.oldest(1, runs)).toBe(3);
+  await times.note(1, runs, 7);
+  expect([times.oldest(1, runs), times.oldest(2, runs)]).toEqual([7, 0]);
+  await times.forget(1, [{ from: 7, to: 8 }]);
+  expect(times.oldest(1, runs)).toBe(0);
+});
