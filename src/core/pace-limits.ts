@@ -52,7 +52,7 @@ export const BUDGET = {
   /** The parts of the target that a typical delay may take, and that only `slow` of all may exceed. */
   allowed: { typical: 0.4, tail: 0.75, slow: 0.01 },
   /** A delay may also exceed by `factor` its mean over `ms` while work took less than `maxWork`. */
-  usual: { factor: 1.5, ms: 3_000, maxWork: 0.02 },
+  baseline: { factor: 1.5, ms: 3_000, maxWork: 0.02 },
   /** The pause in which a node measures that mean. The work that cannot pause may take `maxWork`. */
   pause: { everyMs: 30_000, forMs: 1_500, maxWork: 0.12 },
   /** With the whole budget, a step may take this part of the target, and a page `pageTurns` steps. */
@@ -71,7 +71,7 @@ export interface Pace {
   readonly burstMs?: number;
   readonly catchUpMs?: number;
   /** Beside clients, a step is this many times smaller. */
-  readonly smaller?: number;
+  readonly stepDivisor?: number;
   /** The work takes full steps and waits for no turn. Its time still counts. */
   readonly ignoresClients?: boolean;
 }
@@ -94,36 +94,41 @@ export const UPKEEP = {
   /** What the work owes for each record that is added while it is behind. Above 1, it catches up. */
   perRecord: 1.5,
   /**
-   * At `pressed`, the work stops yielding to clients, and its steps have grown by `stepRecords`.
-   * From `slows` to `max`, it slows the writers more and more. Work that waits for something else
+   * At `stopsYielding`, the work stops yielding to clients, and its steps have grown by `stepRecords`.
+   * From `slowsWrites` to `max`, it slows the writers more and more. Work that waits for something else
    * owes at most `suspended`.
    */
-  owed: { suspended: 4_096, pressed: 8_192, slows: 16_384, max: 32_768 },
+  owed: { suspended: 4_096, stopsYielding: 8_192, slowsWrites: 16_384, max: 32_768 },
   stepRecords: 1_024,
   /** Work without a step for this long has stopped. */
   stoppedMs: 10_000,
 } as const;
 
-/** Upkeep whose backlog the writers feed. */
-const FED = { aged: { urgency: 0.2, afterMs: 600_000 } } as const;
+/** For upkeep that may take its time: age alone makes it only a little urgent, and only slowly. */
+const SLOW_AGEING = { urgency: 0.2, afterMs: 600_000 } as const;
 
 /** The paces of all background work. `min`, `max`, `first` and `step` are in bytes per second. */
 export const PACE = {
   /** A backup takes its rate from `--rate`. */
-  backup: { work: 'backup', catchUpMs: 2000, smaller: 2 },
+  backup: { work: 'backup', catchUpMs: 2000, stepDivisor: 2 },
   /**
    * The log's garbage collector works for at most the share of the time that equals the garbage
    * pressure, or `duty`, because a segment that waits has less to move. From the garbage pressure
    * `urgent`, it no longer yields to clients.
    */
-  collector: { work: 'compaction', smaller: 4, urgent: 0.75, duty: { min: 0.05, reclaim: 0.5 } },
+  collector: {
+    work: 'compaction',
+    stepDivisor: 4,
+    urgent: 0.75,
+    duty: { min: 0.05, reclaim: 0.5 },
+  },
   /** A consumer is fully urgent when it is `urgentMs` or half of the retention behind. */
-  feed: { work: 'feeds', smaller: 16, urgentMs: 600_000 },
+  feed: { work: 'feeds', stepDivisor: 16, urgentMs: 600_000 },
   /** Replay to one target. Senders converge on sharing its capacity without coordinating. */
   hints: {
     work: 'hints',
     aged: { urgency: 0.5, afterMs: 4_000 },
-    smaller: 4,
+    stepDivisor: 4,
     batch: { perSecond: 8, min: 4 * KIB, max: 256 * KIB },
   },
   hintRate: { first: 256 * KIB, min: 16 * KIB, max: 32 * MIB, step: 128 * KIB },
@@ -141,7 +146,7 @@ export const PACE = {
   source: { bytesPerSecond: 256 * MIB, burstMs: 20 },
   /** The hashes that a replica computes in one turn, and the leaves that they cover. */
   hashes: { pieces: 128, leaves: 16_384 },
-  serialState: { smaller: 8 },
+  serialState: { stepDivisor: 8 },
   /** The rate for a node of release 0.5.0 or earlier under full pressure, by its clients' state. */
   unscheduled: { none: Infinity, served: 4 * MIB, late: 2 * MIB, slowerOutsidePlans: 8 },
   /**
@@ -157,7 +162,7 @@ export const PACE = {
     recordBytes: KIB,
   },
   /** A large store may exceed this rate, up to twice the rate that its cycle needs. */
-  scrub: { work: 'scrub', bytesPerSecond: 8 * MIB, smaller: 4 },
+  scrub: { work: 'scrub', bytesPerSecond: 8 * MIB, stepDivisor: 4 },
   expiry: {
     work: 'expiry',
     bytesPerSecond: 16 * MIB,
@@ -165,13 +170,19 @@ export const PACE = {
     aged: { urgency: 0.25, afterMs: 10_000 },
   },
   receipts: { work: 'expiry', bytesPerSecond: 16 * MIB },
-  serialHeads: { work: 'cleanup', bytesPerSecond: 16 * MIB, aged: FED.aged },
-  cleanup: { work: 'cleanup', bytesPerSecond: 16 * MIB, smaller: 4, ...FED },
-  purge: { work: 'repair', bytesPerSecond: 4 * MIB, smaller: 16, backlog: 'purge', ...FED },
-  indexing: { work: 'upkeep', bytesPerSecond: 16 * MIB, smaller: 2 },
-  keyCount: { work: 'upkeep', smaller: 8 },
+  serialHeads: { work: 'cleanup', bytesPerSecond: 16 * MIB, aged: SLOW_AGEING },
+  cleanup: { work: 'cleanup', bytesPerSecond: 16 * MIB, stepDivisor: 4, aged: SLOW_AGEING },
+  purge: {
+    work: 'repair',
+    bytesPerSecond: 4 * MIB,
+    stepDivisor: 16,
+    backlog: 'purge',
+    aged: SLOW_AGEING,
+  },
+  indexing: { work: 'upkeep', bytesPerSecond: 16 * MIB, stepDivisor: 2 },
+  keyCount: { work: 'upkeep', stepDivisor: 8 },
   /** Repairs wait for a hash tree, and an operator for a count of tombstones. */
-  hashTree: { work: 'upkeep', urgency: 0.5, smaller: 20 },
-  tombstoneCount: { work: 'scans', urgency: 0.5, bytesPerSecond: 32 * MIB, smaller: 4 },
-  migration: { work: 'compaction', bytesPerSecond: 64 * MIB, smaller: 4 },
+  hashTree: { work: 'upkeep', urgency: 0.5, stepDivisor: 20 },
+  tombstoneCount: { work: 'scans', urgency: 0.5, bytesPerSecond: 32 * MIB, stepDivisor: 4 },
+  migration: { work: 'compaction', bytesPerSecond: 64 * MIB, stepDivisor: 4 },
 } as const;

@@ -21,7 +21,7 @@ export interface Transfer {
     step: () => Promise<void>,
     usesDisk?: boolean,
   ) => Promise<void>;
-  readonly pacer?: Pick<Pacer, 'step' | 'stretch'>;
+  readonly pacer?: Pick<Pacer, 'step' | 'turnsIn'>;
   /** Also shows that the transfer is alive, so `bytes` may be 0. */
   readonly count: (how: keyof PartProgress, bytes: number) => void;
 }

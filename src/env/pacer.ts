@@ -44,15 +44,15 @@ export class Pacer {
   }
 
   /** How many times the smallest step fits into `steps` steps now. Infinite if it takes no turns. */
-  stretch(steps = 1): number {
+  turnsIn(steps = 1): number {
     const [{ background }, { work }] = [this.env, this.#pace()];
     if (!this.isYielding || !background || !work) return Infinity;
-    return background.stretch(background.shareOf(work), steps);
+    return background.turnsIn(background.shareOf(work), steps);
   }
 
   /** Returns the size of a step that may last `steps` usual ones, given its size on an idle node. */
   step(size: number, steps = 1): number {
-    return Math.ceil(size * Math.min(1, this.stretch(steps) / (this.#pace().smaller ?? 1)));
+    return Math.ceil(size * Math.min(1, this.turnsIn(steps) / (this.#pace().stepDivisor ?? 1)));
   }
 
   /** How long `bytes` more would wait. */
@@ -86,7 +86,7 @@ export class Pacer {
   ): Promise<T> {
     const start = this.begin();
     const result = await step();
-    const minMs = this.stretch() === Infinity ? 1 : 0;
+    const minMs = this.turnsIn() === Infinity ? 1 : 0;
     await this.rest({ sizeBytes: result.sizeBytes, start, minMs }, signal);
     return result;
   }

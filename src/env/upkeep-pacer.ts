@@ -4,7 +4,7 @@ import { Pacer, type PacerEnv } from './pacer.js';
 /** `maxOwed` is the most that the work may owe after its next step. */
 type Run = Readonly<Record<'sinceMs' | 'stepMs' | 'added' | 'owed' | 'maxOwed', number>>;
 
-const { pressed, slows, max, suspended } = UPKEEP.owed;
+const { stopsYielding, slowsWrites, max, suspended } = UPKEEP.owed;
 
 /**
  * Paces upkeep so that it keeps up with what causes it.
@@ -19,8 +19,11 @@ export class UpkeepPacer extends Pacer {
 
   constructor(env: PacerEnv, pace: UpkeepPace, overrides?: () => Pace) {
     super(env, () => {
-      const lifted = this.owed > 0 && { bytesPerSecond: Infinity, ignoresClients: this.isPressed };
-      return { ...pace, ...lifted, ...overrides?.() };
+      const unthrottled = this.owed > 0 && {
+        bytesPerSecond: Infinity,
+        ignoresClients: this.ignoresClients,
+      };
+      return { ...pace, ...unthrottled, ...overrides?.() };
     });
     this.#pace = pace;
   }
@@ -36,21 +39,24 @@ export class UpkeepPacer extends Pacer {
     return stepMs - sinceMs;
   }
 
-  get isPressed(): boolean {
-    return this.owed >= pressed;
+  get ignoresClients(): boolean {
+    return this.owed >= stopsYielding;
   }
 
   get urgency(): number {
     const { owed = 0 } = this.#current() ?? {};
     const { from } = BUDGET.slowWrites;
     const { aged, backlog } = this.#pace;
-    if (backlog && owed > slows) return from + ((1 - from) * (owed - slows)) / (max - slows);
+    if (backlog && owed > slowsWrites)
+      return from + ((1 - from) * (owed - slowsWrites)) / (max - slowsWrites);
     const age = Math.min(1, this.behindMs / aged.afterMs);
-    return Math.max(aged.urgency * age, from * Math.min(1, owed / pressed));
+    return Math.max(aged.urgency * age, from * Math.min(1, owed / stopsYielding));
   }
 
   override step(records: number): number {
-    return super.step(records) + Math.floor(UPKEEP.stepRecords * Math.min(1, this.owed / pressed));
+    return (
+      super.step(records) + Math.floor(UPKEEP.stepRecords * Math.min(1, this.owed / stopsYielding))
+    );
   }
 
   /** Call it after each step, with the records that the step has dealt with. */
@@ -77,10 +83,10 @@ export class UpkeepPacer extends Pacer {
     this.#run = run;
     const { work, backlog } = this.#pace;
     const untilMs = (run?.stepMs ?? 0) + UPKEEP.stoppedMs;
-    this.env.background?.urge(work, this, untilMs);
+    this.env.background?.setBacklogUrgency(work, this, untilMs);
     if (backlog === undefined) return;
     const pressure = run && { urgency: this.urgency, sinceMs: run.sinceMs, untilMs };
-    this.env.background?.writes.press(backlog, pressure);
+    this.env.background?.writes.setPressure(backlog, pressure);
   }
 
   /** Work that has stopped, such as after a failure, must not slow the writers for nothing. */

@@ -118,7 +118,7 @@ export class WorkScheduler {
   }
 
   /** How many times the smallest step fits into `steps` steps of work that has this share. */
-  stretch(share: number, steps = 1): number {
+  turnsIn(share: number, steps = 1): number {
     const stepMs = share * BUDGET.stepShare * (this.#parts.targetMs?.() ?? 0);
     return Math.max(1, (steps * stepMs) / BUDGET.turnMs);
   }
@@ -130,7 +130,7 @@ export class WorkScheduler {
   }
 
   /** Notes a backlog's urgency. */
-  urge(work: WorkClass, backlog: { readonly urgency: number }, untilMs: number): void {
+  setBacklogUrgency(work: WorkClass, backlog: { readonly urgency: number }, untilMs: number): void {
     this.#accountOf(work).backlog.claim(backlog, backlog.urgency, untilMs);
   }
 

@@ -32,29 +32,29 @@ const NONE: readonly FedBacklog[] = [];
 export class WriteGate {
   readonly #clock: Pick<Clock, 'monotonicMs' | 'wallMs'>;
   readonly #lanes: Readonly<Record<FedBacklog, Lane>> = { expiry: newLane(), purge: newLane() };
-  #pressed = NONE;
+  #slowing = NONE;
 
   constructor(clock: Pick<Clock, 'monotonicMs' | 'wallMs'>) {
     this.#clock = clock;
   }
 
   /** False means that no write waits. It may stay true after a pressure has lapsed. */
-  get isPressed(): boolean {
-    return this.#pressed.length > 0;
+  get isSlowing(): boolean {
+    return this.#slowing.length > 0;
   }
 
   /** Replaces a backlog's pressure. */
-  press(backlog: FedBacklog, pressure: Pressure | undefined): void {
+  setPressure(backlog: FedBacklog, pressure: Pressure | undefined): void {
     const slows = pressure !== undefined && pressure.urgency > BUDGET.slowWrites.from;
     this.#lanes[backlog].pressure = slows ? pressure : undefined;
-    const others = this.#pressed.filter((one) => one !== backlog);
-    this.#pressed = slows ? [...others, backlog] : others;
+    const others = this.#slowing.filter((one) => one !== backlog);
+    this.#slowing = slows ? [...others, backlog] : others;
   }
 
   /** The backlogs under pressure to which a record belongs. */
   backlogsOf({ tombstone, expiresAtMs = Infinity }: RecordFate): readonly FedBacklog[] {
     const nowMs = this.#clock.monotonicMs();
-    return this.#pressed.filter((backlog) => {
+    return this.#slowing.filter((backlog) => {
       const { pressure } = this.#lanes[backlog];
       if (pressure === undefined || nowMs >= pressure.untilMs) return false;
       if (tombstone) return backlog === 'purge';

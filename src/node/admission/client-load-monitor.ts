@@ -31,7 +31,7 @@ const AVERAGE_MS = 2_000;
  * Gives background work all the time that the latency target allows.
  *
  * The budget starts at its highest, and follows the delay that is nearest to its limit. A limit is
- * a part of the target, or somewhat more than the delay's usual value, which is learnt only without
+ * a part of the target, or somewhat more than the delay's baseline, which is learnt only without
  * work. So the work is not blamed for a slow disk or a rise in load.
  *
  * A node that misses its target and is never without work pauses it briefly. The pauses follow the
@@ -40,7 +40,7 @@ const AVERAGE_MS = 2_000;
 export class ClientLoadMonitor {
   readonly #parts: ClientLoadMonitorParts;
   /** For the tail, and then for each typical delay. */
-  readonly #usual: number[] = [];
+  readonly #baselines: number[] = [];
   readonly #previous: number[] = [];
   readonly #onCore: () => number | undefined;
   #last: Totals;
@@ -57,7 +57,7 @@ export class ClientLoadMonitor {
     this.#last = parts.totals();
   }
 
-  /** Samples also while no work asks, to learn the usual delays. */
+  /** Samples also while no work asks, to learn the baselines. */
   start(): void {
     this.#parts.tasks.every(LIMITS.clientQuietMs, () => void this.budget());
   }
@@ -122,16 +122,16 @@ export class ClientLoadMonitor {
     this.#budget = { share, leastFactor, clientShare, onCore, isPaused, isLate: excess > 0 };
   }
 
-  /** Returns the weight of a sample in the usual delays. The first one after work has none. */
+  /** Returns the weight of a sample in the baselines. The first one after work has none. */
   #weightOf(workShare: number, spanMs: number): number {
     const wasPaused = this.#budget?.isPaused === true;
-    const { maxWork } = wasPaused ? BUDGET.pause : BUDGET.usual;
+    const { maxWork } = wasPaused ? BUDGET.pause : BUDGET.baseline;
     const isQuiet = workShare < maxWork && (wasPaused || !this.#parts.hasPlan());
     this.#quietMs = isQuiet ? this.#quietMs + spanMs : 0;
     if (this.#quietMs < 2 * BUDGET.sampleMs || this.#budget === undefined) return 0;
     if (wasPaused) return 1 / 2;
     this.#learntAtMs = this.#last.atMs;
-    return Math.min(1 / 2, spanMs / BUDGET.usual.ms);
+    return Math.min(1 / 2, spanMs / BUDGET.baseline.ms);
   }
 
   #mayPause(): boolean {
@@ -140,7 +140,7 @@ export class ClientLoadMonitor {
     return isStale && this.#parts.clock.wallMs() % everyMs < forMs;
   }
 
-  /** Within the target, the usual delays do not matter. */
+  /** Within the target, the baselines do not matter. */
   #missesTarget({ typicalMs, count, slow }: Delays): boolean {
     const { allowed } = BUDGET;
     const allowedMs = this.targetMs() * allowed.typical;
@@ -150,11 +150,12 @@ export class ClientLoadMonitor {
   /** Returns by which part of its limit the worst delay exceeds it, from -1. Learns by `weight`. */
   #excessOf({ typicalMs, count, slow }: Delays, weight: number): number {
     const limitOf = (at: number, value: number, allowed: number): number => {
-      const usual = this.#usual[at] ?? 0;
-      const limit = Math.max(allowed, usual * BUDGET.usual.factor);
-      // One stall must not pass for usual.
+      const baseline = this.#baselines[at] ?? 0;
+      const limit = Math.max(allowed, baseline * BUDGET.baseline.factor);
+      // One stall must not become the baseline.
       const highest = Math.max(4 * limit, this.#previous[at] ?? 0);
-      if (weight > 0) this.#usual[at] = usual + weight * (Math.min(value, highest) - usual);
+      if (weight > 0)
+        this.#baselines[at] = baseline + weight * (Math.min(value, highest) - baseline);
       this.#previous[at] = value;
       return limit;
     };

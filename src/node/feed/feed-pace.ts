@@ -25,7 +25,7 @@ export class FeedPace {
     if (utilisation() === undefined) return keys;
     // Round trips bound small waves, so more time alone would not save a consumer from its gap.
     const urgency = background?.urgencyOf('feeds') ?? 0;
-    return Math.ceil(keys * Math.max(1 / PACE.feed.smaller, urgency));
+    return Math.ceil(keys * Math.max(1 / PACE.feed.stepDivisor, urgency));
   }
 
   /** Returns how long changes gather before the next page of a consumer that keeps up. */

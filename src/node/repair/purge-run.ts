@@ -48,7 +48,7 @@ export function purgeOf(parts: PurgeRunParts, stopping: AbortSignal): PurgeRuns 
   const { store, clock, pace = new UpkeepPacer(parts, PACE.purge) } = parts;
   const limit: Pick<ReadLimit, 'read'> = {
     read: (deadlineMs, work) =>
-      pace.isPressed ? work({ entries: 0, bytes: 0 }) : parts.limit.read(deadlineMs, work),
+      pace.ignoresClients ? work({ entries: 0, bytes: 0 }) : parts.limit.read(deadlineMs, work),
   };
   const purging = { store, clock, pace, limit, onPage: (records: number) => pace.advance(records) };
   let running = 0;
@@ -58,18 +58,18 @@ export function purgeOf(parts: PurgeRunParts, stopping: AbortSignal): PurgeRuns 
         store.watermarks.within(namespace, run).every(({ value }) => value >= run.value),
         'tombstones are purged only up to the purge watermark',
       );
-    const pressed = new AbortController();
-    const press = (): void => {
-      pressed.abort();
+    const ending = new AbortController();
+    const end = (): void => {
+      ending.abort();
     };
-    const timer = clock.after(REPAIR_LIMITS.purgeMs, press);
-    stopping.addEventListener('abort', press, { once: true });
+    const timer = clock.after(REPAIR_LIMITS.purgeMs, end);
+    stopping.addEventListener('abort', end, { once: true });
     running += 1;
     try {
       let dropped = 0;
       for await (const run of runsWithTombstones(store, namespace, watermarks)) {
         const purge = { namespace, range: tokensOf(run), upToMs: run.value, from: after };
-        const done = await purgeTombstones(purging, purge, pressed.signal);
+        const done = await purgeTombstones(purging, purge, ending.signal);
         // Fail, or the driver would assume that the remaining tombstones were purged.
         if (stopping.aborted) throw new KvError('KV_NOT_READY', 'the node is stopping');
         dropped += done.purged;
@@ -82,7 +82,7 @@ export function purgeOf(parts: PurgeRunParts, stopping: AbortSignal): PurgeRuns 
     } finally {
       running -= 1;
       timer.cancel();
-      stopping.removeEventListener('abort', press);
+      stopping.removeEventListener('abort', end);
     }
   };
 }

@@ -55,7 +55,7 @@ function pageBytesOf(group: PacedGroup, rate: number): number {
   const wanted = Math.max(minBytes, Math.ceil(rate / perSecond));
   if (!hasSmallPages(group)) return Math.min(wanted, isFar ? REPAIR_LIMITS.batchBytes : nearBytes);
   const share = Math.min(background?.shareOf('streaming') ?? 1, pace.slowest(nodeIds)?.share ?? 1);
-  const turns = background?.stretch(share, BUDGET.pageTurns) ?? 1;
+  const turns = background?.turnsIn(share, BUDGET.pageTurns) ?? 1;
   return Math.min(wanted, nearBytes, Math.floor(turnBytes * turns));
 }
 

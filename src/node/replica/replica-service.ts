@@ -116,7 +116,7 @@ export class Replica implements ReplicaService {
   handle(request: DataRequest, remainingMs: number, done: Done): void {
     const { clock, background, store } = this.#parts;
     const gate = background?.writes;
-    if (gate?.isPressed !== true) {
+    if (gate?.isSlowing !== true) {
       this.#admit(request, remainingMs, done);
       return;
     }

@@ -47,7 +47,7 @@ export class ScanReplica {
     // The range of one hash tag is itself live traffic, which only a busy node cuts short.
     const isOneTag = (tokenOfData(request.body.lt) - tokenOfData(request.body.gte)) >>> 0 <= 1;
     const isCut = isOneTag ? pressure >= SCAN_LIMITS.busyPressure : state !== 'none';
-    const turns = background?.stretch(background.shareOf('scans'), BUDGET.pageTurns) ?? 1;
+    const turns = background?.turnsIn(background.shareOf('scans'), BUDGET.pageTurns) ?? 1;
     const budget = pageBudget(isCut ? turns : Infinity);
     const start = background?.begin();
     this.#running += 1;

@@ -67,7 +67,7 @@ export class RangeState {
     const { entries, until } = await this.#parts.state.page(
       stateOfSlots(kind, namespace, request.run),
       request.after,
-      this.#hasSmallPages() ? 1 / PACE.serialState.smaller : 1,
+      this.#hasSmallPages() ? 1 / PACE.serialState.stepDivisor : 1,
     );
     if (kind === STATE_KIND.head) for (const entry of entries) await this.#checkHead(entry);
     return { kind: 'entries', entries, until };

@@ -458,10 +458,10 @@ export class Collector {
   }
 
   #pace(): Pace {
-    const { smaller, urgent } = PACE.collector;
+    const { stepDivisor, urgent } = PACE.collector;
     const { work } = this.#isCleaning ? PACE.cleanup : PACE.collector;
     const urgency = this.#pressure() / urgent;
-    return { work, smaller, urgency, ignoresClients: urgency >= 1 };
+    return { work, stepDivisor, urgency, ignoresClients: urgency >= 1 };
   }
 
   /** Returns the garbage pressure, from 0 (nothing to do) to 1 (full speed). */

@@ -279,7 +279,7 @@ export class Scrubber {
     const needed = sizeBytes() / (cycleMs / 1000);
     const lateness = -this.#aheadMs() / (cycleMs * SCHEDULE.urgent);
     return {
-      smaller: lateness < 1 ? PACE.scrub.smaller : 1,
+      stepDivisor: lateness < 1 ? PACE.scrub.stepDivisor : 1,
       work: PACE.scrub.work,
       urgency: lateness,
       bytesPerSecond: Math.max(PACE.scrub.bytesPerSecond, CATCH_UP * needed),

@@ -294,7 +294,7 @@ it('copies to the data disk in the steps of its pacer, and reuses its buffer', a
     expect(usesDisk === true).toBe(bytes > 0);
     return step();
   };
-  const pacer = { stretch: () => 1, step: () => 2 ** 17 };
+  const pacer = { turnsIn: () => 1, step: () => 2 ** 17 };
   await backUp({ ...manifestOf(1, []), segments: [segment] }, { paced, pacer });
   expect([...steps]).toEqual([2 ** 17, 0]);
   expect(Buffer.compare(readFileSync(segmentPath(folder, segment)), content)).toBe(0);

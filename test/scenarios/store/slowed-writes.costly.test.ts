@@ -10,9 +10,9 @@ const BEHIND = { urgency: 1, sinceMs: -600_000, untilMs: Infinity };
 /** Puts both backlogs under pressure, and lists those that the replica charges each write to. */
 function pressBoth(): Set<string> {
   const charged = new Set<string>();
-  const press = inMethod(
+  const setPressure = inMethod(
     WriteGate.prototype,
-    'press',
+    'setPressure',
     (right) =>
       function (this: WriteGate) {
         right.call(this, 'expiry', BEHIND);
@@ -28,7 +28,7 @@ function pressBoth(): Set<string> {
         return right.call(this, backlogs, maxMs);
       },
   );
-  onTestFinished(press());
+  onTestFinished(setPressure());
   onTestFinished(admit());
   return charged;
 }

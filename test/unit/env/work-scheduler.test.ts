@@ -124,11 +124,11 @@ it("a backlog's urgency raises its class's least share, until it lapses", async 
   const { time, background } = start(0);
   const { from } = BUDGET.slowWrites;
   const backlog: { urgency: number } = { urgency: from };
-  background.urge('expiry', backlog, Infinity);
-  background.urge('expiry', { urgency: 0 }, Infinity);
+  background.setBacklogUrgency('expiry', backlog, Infinity);
+  background.setBacklogUrgency('expiry', { urgency: 0 }, Infinity);
   expect(background.shareOf('expiry')).toBe(from * BUDGET.urgentShare);
   backlog.urgency = 7;
-  background.urge('expiry', backlog, background.begin().atMs + 1_000);
+  background.setBacklogUrgency('expiry', backlog, background.begin().atMs + 1_000);
   expect(background.shareOf('expiry')).toBe(BUDGET.urgentShare);
   await time.advance(1_000);
   expect(background.urgencyOf('expiry')).toBe(0);
@@ -145,7 +145,7 @@ it('steps that use the disk at the same time pay for that time once', async () =
 it('a pause holds back all work but admin calls, feeds and backlogs', async () => {
   const { time, node, background } = start(0.5);
   node.isPaused = true;
-  background.urge('expiry', { urgency: 0.1 }, Infinity);
+  background.setBacklogUrgency('expiry', { urgency: 0.1 }, Infinity);
   time.after(1_000, () => (node.isPaused = false));
   const waited = (['admin', 'feeds', 'expiry', 'streaming', 'scrub'] as const).map((work) =>
     background.turn({ work, urgency: 1 }).then(() => time.nowMs() >= 1_000),

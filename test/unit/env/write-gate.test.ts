@@ -15,8 +15,8 @@ function start() {
 
 it('a value belongs to a backlog if it expires within the time that the work has been behind', () => {
   const { gate } = start();
-  gate.press('expiry', BEHIND);
-  gate.press('purge', { ...BEHIND, sinceMs: -5_000 });
+  gate.setPressure('expiry', BEHIND);
+  gate.setPressure('purge', { ...BEHIND, sinceMs: -5_000 });
   const of = (expiresAtMs?: number) => gate.backlogsOf({ tombstone: false, expiresAtMs });
   expect([of(5_000), of(60_000), of(60_001), of()]).toEqual([
     ['expiry', 'purge'],
@@ -29,17 +29,17 @@ it('a value belongs to a backlog if it expires within the time that the work has
 
 it('nothing belongs to a backlog below the threshold, or once its pressure has lapsed', () => {
   const { time, gate } = start();
-  gate.press('purge', { ...BEHIND, urgency: from });
-  expect(gate.isPressed).toBe(false);
-  gate.press('purge', BEHIND);
+  gate.setPressure('purge', { ...BEHIND, urgency: from });
+  expect(gate.isSlowing).toBe(false);
+  gate.setPressure('purge', BEHIND);
   time.ms = BEHIND.untilMs;
   expect(gate.backlogsOf({ tombstone: true })).toEqual([]);
 });
 
 it('spaces the writes of each backlog on their own, and notes which backlog slowed one', () => {
   const { gate, waits } = start();
-  gate.press('expiry', BEHIND);
-  gate.press('purge', BEHIND);
+  gate.setPressure('expiry', BEHIND);
+  gate.setPressure('purge', BEHIND);
   expect(waits('expiry')).toEqual([0, maxGapMs, 2 * maxGapMs, undefined]);
   expect(waits()).toEqual([0, 0, 0, 0]);
   expect([gate.slowedAtMs('expiry'), gate.slowedAtMs('purge')]).toEqual([0, -Infinity]);

@@ -68,7 +68,7 @@ async function copyFrom(
       transfer.count('copiedBytes', chunk.length);
       // On the data disk, sync often while clients are served. A client's sync waits for all the
       // data that another sync on the same file system is writing.
-      const chunks = isDataDisk ? transfer.pacer?.stretch(BUDGET.pageTurns) : undefined;
+      const chunks = isDataDisk ? transfer.pacer?.turnsIn(BUDGET.pageTurns) : undefined;
       if (end - synced < Math.min(SYNC_BYTES, Math.round(chunks ?? Infinity) * chunk.length))
         return;
       await file.datasync();
