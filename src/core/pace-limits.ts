@@ -1,3 +1,5 @@
+// These numbers are frozen. docs/internals/pacing.md shows how they act together.
+
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
@@ -24,21 +26,25 @@ export const WORK_CLASSES = Object.keys(WORK) as readonly WorkClass[];
 
 /** The time that background work gets beside clients. */
 export const BUDGET = {
+  /** The length of the smallest step. */
   turnMs: 1,
   /** What each turn costs beyond its measured time: a wake-up, and the messages around it. */
   overheadMs: 0.25,
   /**
-   * A class owes at most this, because a paused process makes a step seem long. It also saves what
-   * it earns in this time, so that a short job never waits.
+   * A class's debt is at most this, because a paused process makes a step seem long. A class also
+   * saves what it earns in this time, so that a short job never waits.
    */
   debtMs: 50,
   /** The part of its time for which a request waits for turns. It then goes on without them. */
   waitShare: 1 / 4,
   /** The least share of a class at full urgency. */
   urgentShare: 0.5,
-  /** From this urgency of a backlog, the writes that add to it are spaced, at last by `maxGapMs`. */
+  /** Above the urgency `from`, the writes that add to a backlog are up to `maxGapMs` apart. */
   slowWrites: { from: 0.75, maxGapMs: 10 },
-  /** `max` is a share of the time that clients leave. `tolerance` multiplies the latency target. */
+  /**
+   * The budget lies between `min` of all time, and `max` of the time that clients leave.
+   * `leastFactor` multiplies the least shares, and `tolerance` the latency target.
+   */
   favour: {
     clients: { min: 0.02, idleMin: 0, max: 0.1, leastFactor: 0.5, tolerance: 0.5 },
     balanced: { min: 0.05, idleMin: 0.6, max: 1, leastFactor: 1, tolerance: 1 },
@@ -48,12 +54,26 @@ export const BUDGET = {
   idleBelow: 0.1,
   /** Commands call work throttled below this share. */
   throttledBelow: 0.9,
+  /** How often the budget changes. */
   sampleMs: 500,
-  /** The parts of the target that a typical delay may take, and that only `slow` of all may exceed. */
+  /**
+   * The highest excess that counts in a first late sample, and in those that follow it. Less work
+   * does not cure a single stall, so only delays that last cut the budget deeply.
+   */
+  maxExcess: { first: 1 / 2, repeated: 3 },
+  /** Work that takes less than this part of the lowest budget is not what delays the clients. */
+  unusedBelow: 1 / 2,
+  /**
+   * A typical delay may take `typical` of the target. A request is slow if it takes more than `tail`
+   * of the target, and the part `slow` of all requests may be slow.
+   */
   allowed: { typical: 0.4, tail: 0.75, slow: 0.01 },
-  /** A delay may also exceed by `factor` its mean over `ms` while work took less than `maxWork`. */
+  /**
+   * A delay's baseline is its mean over about `ms`, while work took less than `maxWork` of the time.
+   * The delay may always reach `factor` times its baseline.
+   */
   baseline: { factor: 1.5, ms: 3_000, maxWork: 0.02 },
-  /** The pause in which a node measures that mean. The work that cannot pause may take `maxWork`. */
+  /** The pause in which a node measures its baselines. The work that cannot pause may take `maxWork`. */
   pause: { everyMs: 30_000, forMs: 1_500, maxWork: 0.12 },
   /** With the whole budget, a step may take this part of the target, and a page `pageTurns` steps. */
   stepShare: 0.1,
@@ -70,13 +90,13 @@ export interface Pace {
   /** Unused rate is saved up for `burstMs`. Work that has fallen behind may make up `catchUpMs` more. */
   readonly burstMs?: number;
   readonly catchUpMs?: number;
-  /** Beside clients, a step is this many times smaller. */
+  /** Beside clients, a step of one turn is the full step divided by this. */
   readonly stepDivisor?: number;
   /** The work takes full steps and waits for no turn. Its time still counts. */
   readonly ignoresClients?: boolean;
 }
 
-/** The backlogs for which a replica slows the writes that add to them. */
+/** The backlogs that clients' writes feed, and for which a replica may slow those writes. */
 export type FedBacklog = 'expiry' | 'purge';
 
 /** The pace of work that must keep up with what causes it. */
@@ -94,9 +114,9 @@ export const UPKEEP = {
   /** What the work owes for each record that is added while it is behind. Above 1, it catches up. */
   perRecord: 1.5,
   /**
-   * At `stopsYielding`, the work stops yielding to clients, and its steps have grown by `stepRecords`.
-   * From `slowsWrites` to `max`, it slows the writers more and more. Work that waits for something else
-   * owes at most `suspended`.
+   * The thresholds of the records that the work owes. At `stopsYielding`, it no longer waits for
+   * turns, and its steps have grown by `stepRecords`. From `slowsWrites` to `max`, it slows the
+   * writers more and more. Work that waits for something else owes at most `suspended`.
    */
   owed: { suspended: 4_096, stopsYielding: 8_192, slowsWrites: 16_384, max: 32_768 },
   stepRecords: 1_024,

@@ -43,14 +43,18 @@ export class Pacer {
     return this.env.background?.isYielding === true && this.#pace().ignoresClients !== true;
   }
 
-  /** How many times the smallest step fits into `steps` steps now. Infinite if it takes no turns. */
+  /** How many turns `steps` steps may last now. Infinite if the work waits for no turns. */
   turnsIn(steps = 1): number {
     const [{ background }, { work }] = [this.env, this.#pace()];
     if (!this.isYielding || !background || !work) return Infinity;
     return background.turnsIn(background.shareOf(work), steps);
   }
 
-  /** Returns the size of a step that may last `steps` usual ones, given its size on an idle node. */
+  /**
+   * Returns the size of a step that may last as long as `steps` steps, given its `size` on an idle node.
+   *
+   *     step = size × min(1, turns / stepDivisor)
+   */
   step(size: number, steps = 1): number {
     return Math.ceil(size * Math.min(1, this.turnsIn(steps) / (this.#pace().stepDivisor ?? 1)));
   }

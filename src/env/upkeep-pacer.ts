@@ -43,6 +43,13 @@ export class UpkeepPacer extends Pacer {
     return this.owed >= stopsYielding;
   }
 
+  /**
+   * The urgency rises in two lines, which meet at `from`, where the writers begin to be slowed.
+   *
+   *     up to slowsWrites: from × min(1, owed / stopsYielding), or what the work has by age
+   *     above it:          from + (1 - from) × (owed - slowsWrites) / (max - slowsWrites)
+   *     by age:            aged.urgency × min(1, behindMs / aged.afterMs)
+   */
   get urgency(): number {
     const { owed = 0 } = this.#current() ?? {};
     const { from } = BUDGET.slowWrites;
@@ -53,13 +60,18 @@ export class UpkeepPacer extends Pacer {
     return Math.max(aged.urgency * age, from * Math.min(1, owed / stopsYielding));
   }
 
+  /** Adds stepRecords × min(1, owed / stopsYielding) to the step. */
   override step(records: number): number {
     return (
       super.step(records) + Math.floor(UPKEEP.stepRecords * Math.min(1, this.owed / stopsYielding))
     );
   }
 
-  /** Call it after each step, with the records that the step has dealt with. */
+  /**
+   * Call it after each step, with the records that the step has dealt with.
+   *
+   *     owed = owed + perRecord × records added since the last step - records, from 0 to max
+   */
   advance(records: number): void {
     const [stepMs, added] = [this.env.clock.monotonicMs(), this.#pace.added?.() ?? 0];
     const last = this.#current() ?? { sinceMs: stepMs, added, owed: 0, maxOwed: max };
@@ -68,7 +80,7 @@ export class UpkeepPacer extends Pacer {
     this.#set({ sinceMs: last.sinceMs, stepMs, added, owed, maxOwed: max });
   }
 
-  /** Call it between two parts of the work. It caps the debt, so that the wait slows no writer. */
+  /** Call it between two parts of the work. It caps what is owed, so that the wait slows no writer. */
   suspend(): void {
     const owed = Math.min(this.owed, suspended);
     this.#set(this.#run && { ...this.#run, owed, maxOwed: suspended });

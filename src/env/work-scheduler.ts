@@ -72,6 +72,8 @@ const RECHECK_MS = 250;
 const ROUNDING_MS = 1e-6;
 /** The rounds of the event loop in which a request is read, answered and written. */
 const REQUEST_ROUNDS = 3;
+/** Requests whose urgencies round up to the same of these levels share a claim, which bounds the claims. */
+const URGENCY_LEVELS = 8;
 
 /**
  * Shares one budget of time among all of a node's background work.
@@ -105,7 +107,12 @@ export class WorkScheduler {
     return this.#accountOf(work);
   }
 
-  /** The share of the time that a class may take now. */
+  /**
+   * The share of the time that a class may take now. A class is busy while it waits or is in debt.
+   *
+   *     lowest = max(least × leastFactor, urgency × urgentShare)
+   *     share  = max(lowest, budget × weight / weights of this class and the busy ones)
+   */
   shareOf(work: WorkClass): number {
     const budget = this.#parts.budget();
     if (budget === undefined) return 1;
@@ -117,7 +124,11 @@ export class WorkScheduler {
     return budget.isPaused === true ? lowest : Math.max((budget.share * weight) / weights, lowest);
   }
 
-  /** How many times the smallest step fits into `steps` steps of work that has this share. */
+  /**
+   * How many turns `steps` steps may last, for work that has this share.
+   *
+   *     turns = max(1, steps × share × stepShare × targetMs / turnMs)
+   */
   turnsIn(share: number, steps = 1): number {
     const stepMs = share * BUDGET.stepShare * (this.#parts.targetMs?.() ?? 0);
     return Math.max(1, (steps * stepMs) / BUDGET.turnMs);
@@ -129,7 +140,7 @@ export class WorkScheduler {
     return Math.max(urgency.at(nowMs), backlog.at(nowMs));
   }
 
-  /** Notes a backlog's urgency. */
+  /** Counts a backlog's urgency towards its class until `untilMs`. */
   setBacklogUrgency(work: WorkClass, backlog: { readonly urgency: number }, untilMs: number): void {
     this.#accountOf(work).backlog.claim(backlog, backlog.urgency, untilMs);
   }
@@ -143,7 +154,7 @@ export class WorkScheduler {
     return asking.map(([work]) => ({ work, share: this.shareOf(work), clients }));
   }
 
-  /** How long a class needs to earn the time that it has used. */
+  /** How long a class needs to earn the time that it has used: its debt divided by its share. */
   delayMs(work: WorkClass): number {
     this.#earn();
     if (this.#isPaused(work)) return RECHECK_MS;
@@ -157,8 +168,7 @@ export class WorkScheduler {
     const { clock } = this.#parts;
     const account = this.#accountOf(work);
     account.askedMs = clock.monotonicMs();
-    // Requests of a similar urgency count as one source, which bounds the claims.
-    const source = Math.ceil(8 * Math.min(1, urgency));
+    const source = Math.ceil(URGENCY_LEVELS * Math.min(1, urgency));
     account.urgency.claim(source, urgency, account.askedMs + RECENT_MS);
     await new Promise<void>((resolve) => {
       const resume = (): void => {
@@ -174,7 +184,7 @@ export class WorkScheduler {
     });
   }
 
-  /** Lets the requests that have arrived go first. Full rounds must not add up and starve the work. */
+  /** Lets the requests that have arrived go first, but for about one turn, so that the work cannot starve. */
   async afterRequests(): Promise<void> {
     const { clock } = this.#parts;
     const endMs = clock.monotonicMs() + BUDGET.turnMs;
@@ -189,9 +199,16 @@ export class WorkScheduler {
   }
 
   /**
-   * Charges a step with the time for which the event loop was busy meanwhile, less the parts of
-   * other steps and of clients. The wait for a core is free, or a least share would buy almost
-   * nothing on a crowded machine. With `usesDisk`, its duration counts, and an overlap only once.
+   * Adds a step's cost to the debt of its class. `busyMs` is the time for which the event loop was
+   * busy during the step, less what other steps have paid for.
+   *
+   *     cost = max(min(busyMs, turnMs), busyMs - tookMs × clientShare)
+   *     debt = min(debt + cost × onCore, debtMs)
+   *
+   * `onCore` leaves out the time in which the thread waited for a core. On a crowded machine, that
+   * wait would use up a small share before any work was done.
+   *
+   * With `usesDisk`, the step pays for its whole duration instead. Steps that overlap pay only once.
    */
   charge(work: WorkClass, start: StepStart, usesDisk = false): void {
     const end = this.begin();
@@ -207,21 +224,22 @@ export class WorkScheduler {
     account.spentMs += costMs;
     const diskMs = Math.min(tookMs, end.atMs - account.diskPaidMs);
     if (usesDisk) account.diskPaidMs = end.atMs;
-    this.#owe(account, usesDisk ? diskMs : costMs * onCore);
+    this.#addDebt(account, usesDisk ? diskMs : costMs * onCore);
   }
 
-  /** Somebody waits for an admin call or a feed, and a backlog that paused would slow the writers. */
+  /** Admin calls and feeds never pause, because a caller waits. A paused backlog would slow the writers. */
   #isPaused(work: WorkClass): boolean {
     const { budget, clock } = this.#parts;
     if (budget()?.isPaused !== true || work === 'admin' || work === 'feeds') return false;
     return this.#accountOf(work).backlog.at(clock.monotonicMs()) === 0;
   }
 
-  #owe(account: Account, ms: number): void {
+  #addDebt(account: Account, ms: number): void {
     this.usedMs += ms;
     account.debtMs = Math.min(BUDGET.debtMs, account.debtMs + ms);
   }
 
+  /** Each debt falls by the elapsed time × the class's share, down to its savings of `debtMs` × share. */
   #earn(): void {
     const nowMs = this.#parts.clock.monotonicMs();
     const spanMs = this.isYielding ? nowMs - this.#earnedUntilMs : Infinity;
@@ -255,7 +273,7 @@ export class WorkScheduler {
     for (const [work, account] of this.#accounts) {
       const [resume] = account.waiting;
       if (resume === undefined || account.debtMs > 0 || this.#isPaused(work)) continue;
-      this.#owe(account, BUDGET.overheadMs);
+      this.#addDebt(account, BUDGET.overheadMs);
       account.turns += 1;
       this.#accounts.delete(work);
       this.#accounts.set(work, account);

@@ -87,6 +87,7 @@ function newLane(): Lane {
   return { pressure: undefined, nextWriteMs: -Infinity, slowedAtMs: -Infinity };
 }
 
+/** gap = maxGapMs × ((urgency - from) / (1 - from))³, so the first slowing is gentle. */
 function gapMs({ pressure }: Lane): number {
   const { from, maxGapMs } = BUDGET.slowWrites;
   const level = Math.min(1, ((pressure?.urgency ?? from) - from) / (1 - from));

@@ -24,8 +24,22 @@ type Delays = Readonly<{ typicalMs: readonly (number | undefined)[]; count: numb
 /** Since startup: requests, those without feeds' reads, and the time of the thread and of the work. */
 type Totals = Readonly<Record<'atMs' | 'served' | 'withoutFeeds' | 'busyMs' | 'workMs', number>>;
 
+/** `isUnused`: the work took almost none of its budget. */
+type Sample = Readonly<{ excess: number; isUnused: boolean; spanMs: number }>;
+
 /** Feeds react to the utilisation that they cause. Unaveraged, that would oscillate. */
 const AVERAGE_MS = 2_000;
+/** How samples become baselines. */
+const LEARNING = {
+  /** The first sample after work still shows its delays, so learning starts with the second. */
+  quietSamples: 2,
+  /** The weight of one sample at most. A pause has few samples, so each of them has this weight. */
+  maxWeight: 1 / 2,
+  /** One stall must not become the baseline, so it counts as at most this many times the limit. */
+  maxOutlier: 4,
+} as const;
+/** A few requests say little about the tail, so its excess is divided by at least this many. */
+const MIN_SLOW_REQUESTS = { late: 2, inTime: 1 } as const;
 
 /**
  * Gives background work all the time that the latency target allows.
@@ -39,15 +53,16 @@ const AVERAGE_MS = 2_000;
  */
 export class ClientLoadMonitor {
   readonly #parts: ClientLoadMonitorParts;
-  /** For the tail, and then for each typical delay. */
+  /** The first is the part of the requests that are slow. Those of the typical delays follow. */
   readonly #baselines: number[] = [];
+  /** The values of the last sample, in the same order. */
   readonly #previous: number[] = [];
   readonly #onCore: () => number | undefined;
   #last: Totals;
   #budget: Budget | undefined;
   #hasOnlyFeeds = true;
   #utilisation = 1;
-  /** How long the node has been without work, and when it last learnt so without a pause. */
+  /** How long the node has been without work, and when it last learnt outside a pause. */
   #quietMs = 0;
   #learntAtMs = -Infinity;
 
@@ -82,10 +97,19 @@ export class ClientLoadMonitor {
     const budget = this.budget();
     if (budget === undefined) return { state: 'none', pressure: 0 };
     const { from, to } = LIMITS.clientBusyShare;
+    // pressure = ((clientShare - from) / (to - from))², from 0 to 1
     const level = Math.min(1, Math.max(0, (budget.clientShare - from) / (to - from)));
     return { state: budget.isLate === true ? 'late' : 'served', pressure: level * level };
   }
 
+  /**
+   * Sets the budget from the time since the last sample.
+   *
+   *     clientShare = min(servedShare, busy share - workShare)
+   *     lowest      = max(min, idleMin × (1 - servedShare / idleBelow))
+   *     highest     = max × (1 - clientShare)
+   *     budget      = max(lowest, min(wanted, highest))
+   */
   #sample(): void {
     const [last, now] = [this.#last, this.#parts.totals()];
     const spanMs = now.atMs - last.atMs;
@@ -100,38 +124,52 @@ export class ClientLoadMonitor {
     const delays = this.#parts.delays(this.targetMs() * BUDGET.allowed.tail);
     const bounds = BUDGET.favour[settingOf(this.#parts.settings(), 'favour')];
     const { max, leastFactor } = bounds;
-    const [before, workShare] = [this.#budget?.share ?? max, perMs('workMs')];
-    // Both overestimate: the first on a fast machine, and the second by work that nobody charged.
+    const before = this.#budget?.share ?? max;
+    const workShare = perMs('workMs');
+    // Both estimates are too high: the count on a fast machine, and the busy time by uncharged work.
     const servedShare = perMs('served') * LIMITS.clientRequestMs;
     const clientShare = Math.min(servedShare, Math.max(0, perMs('busyMs') - workShare));
     // A few requests mostly wait for cold code or a core, which slower work does not cure.
-    const min = Math.max(bounds.min, bounds.idleMin * (1 - servedShare / BUDGET.idleBelow));
-    const isUnused = workShare < bounds.min / 2;
+    const lowest = Math.max(bounds.min, bounds.idleMin * (1 - servedShare / BUDGET.idleBelow));
+    const highest = max * (1 - clientShare);
+    const isUnused = workShare < bounds.min * BUDGET.unusedBelow;
     const wasPaused = this.#budget?.isPaused === true;
     const weight = this.#weightOf(workShare, spanMs);
     // The first delays cover the whole time without clients.
     const excess = this.#budget === undefined ? 0 : this.#excessOf(delays, weight);
-    const rise = isUnused ? spanMs / BUDGET.sampleMs : -excess;
-    // Less work does not cure a single stall, so only delays that last cut the budget deeply.
-    const fall = Math.min(excess, this.#budget?.isLate === true ? 3 : 1 / 2);
-    const wanted = excess > 0 ? before / (1 + fall) : before * (1 + rise);
+    const wanted = this.#wanted(before, { excess, isUnused, spanMs });
     // A pause says nothing about the delays that the work causes.
-    const share = Math.max(min, Math.min(wasPaused ? before : wanted, max * (1 - clientShare)));
+    const share = Math.max(lowest, Math.min(wasPaused ? before : wanted, highest));
     const onCore = Math.min(1, this.#onCore() ?? 1) || 1;
     const isPaused = this.#mayPause() && (wasPaused || this.#missesTarget(delays));
     this.#budget = { share, leastFactor, clientShare, onCore, isPaused, isLate: excess > 0 };
   }
 
-  /** Returns the weight of a sample in the baselines. The first one after work has none. */
+  /**
+   * Returns the budget that a sample asks for: the one before, multiplied by this factor.
+   *
+   *     late:            1 / (1 + min(excess, maxExcess))
+   *     in time:         1 - excess, which is at most 2
+   *     in time, unused: 1 + spanMs / sampleMs, which is 2 for a regular sample
+   */
+  #wanted(before: number, { excess, isUnused, spanMs }: Sample): number {
+    const { first, repeated } = BUDGET.maxExcess;
+    const maxExcess = this.#budget?.isLate === true ? repeated : first;
+    if (excess > 0) return before / (1 + Math.min(excess, maxExcess));
+    return before * (1 + (isUnused ? spanMs / BUDGET.sampleMs : -excess));
+  }
+
+  /** Returns the weight of a sample in the baselines, which is 0 unless the node is without work. */
   #weightOf(workShare: number, spanMs: number): number {
     const wasPaused = this.#budget?.isPaused === true;
     const { maxWork } = wasPaused ? BUDGET.pause : BUDGET.baseline;
     const isQuiet = workShare < maxWork && (wasPaused || !this.#parts.hasPlan());
     this.#quietMs = isQuiet ? this.#quietMs + spanMs : 0;
-    if (this.#quietMs < 2 * BUDGET.sampleMs || this.#budget === undefined) return 0;
-    if (wasPaused) return 1 / 2;
+    if (this.#quietMs < LEARNING.quietSamples * BUDGET.sampleMs || this.#budget === undefined)
+      return 0;
+    if (wasPaused) return LEARNING.maxWeight;
     this.#learntAtMs = this.#last.atMs;
-    return Math.min(1 / 2, spanMs / BUDGET.baseline.ms);
+    return Math.min(LEARNING.maxWeight, spanMs / BUDGET.baseline.ms);
   }
 
   #mayPause(): boolean {
@@ -147,21 +185,30 @@ export class ClientLoadMonitor {
     return slow > count * allowed.slow || typicalMs.some((ms = 0) => ms > allowedMs);
   }
 
-  /** Returns by which part of its limit the worst delay exceeds it, from -1. Learns by `weight`. */
+  /**
+   * Returns the highest excess of any delay, and moves each baseline towards the sample by `weight`.
+   * An excess is -1 without any delay, 0 at the limit, and 1 at twice the limit.
+   *
+   *     limit    = max(allowed, factor × baseline)
+   *     excess   = delay / limit - 1
+   *     baseline = baseline + weight × (delay - baseline)
+   *
+   * For the tail, the delay is the number of slow requests.
+   */
   #excessOf({ typicalMs, count, slow }: Delays, weight: number): number {
     const limitOf = (at: number, value: number, allowed: number): number => {
       const baseline = this.#baselines[at] ?? 0;
       const limit = Math.max(allowed, baseline * BUDGET.baseline.factor);
-      // One stall must not become the baseline.
-      const highest = Math.max(4 * limit, this.#previous[at] ?? 0);
+      // A value that lasts for two samples is no outlier.
+      const highest = Math.max(LEARNING.maxOutlier * limit, this.#previous[at] ?? 0);
       if (weight > 0)
         this.#baselines[at] = baseline + weight * (Math.min(value, highest) - baseline);
       this.#previous[at] = value;
       return limit;
     };
     const expected = count * limitOf(0, slow / (count || 1), BUDGET.allowed.slow);
-    // A few requests say little about the tail, so they move the budget little.
-    let excess = (slow - expected) / Math.max(slow > expected ? 2 : 1, expected);
+    const minSlow = slow > expected ? MIN_SLOW_REQUESTS.late : MIN_SLOW_REQUESTS.inTime;
+    let excess = (slow - expected) / Math.max(minSlow, expected);
     const allowedMs = this.targetMs() * BUDGET.allowed.typical;
     for (const [at, ms] of typicalMs.entries())
       if (ms !== undefined) excess = Math.max(excess, ms / limitOf(at + 1, ms, allowedMs) - 1);
