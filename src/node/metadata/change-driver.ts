@@ -103,8 +103,8 @@ export class ChangeDriver {
     try {
       return await this.#drive(attempt);
     } catch (error) {
-      const isOfTheDisk = error instanceof KvError && error.code === 'KV_STORE_FAILED';
-      if (!isOfTheDisk || !attempt.exposed) throw error;
+      const isWriteFailure = error instanceof KvError && error.code === 'KV_STORE_FAILED';
+      if (!isWriteFailure || !attempt.exposed) throw error;
       // Other voters may have accepted the entry, and the next proposer would then commit it.
       throw new KvError(error.code, error.message, { outcome: 'unknown', cause: error });
     } finally {

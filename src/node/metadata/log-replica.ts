@@ -299,7 +299,7 @@ export class LogReplica {
       );
     } catch (error) {
       // A node that cannot apply a committed entry must not keep running in the cluster.
-      if (error instanceof KvError && !isOfTheDisk(error)) this.#options.onFatal(error);
+      if (error instanceof KvError && !isJournalFailure(error)) this.#options.onFatal(error);
       throw error;
     }
     for (const event of applied) this.#options.events.emit(event);
@@ -316,7 +316,8 @@ export class LogReplica {
   }
 }
 
-function isOfTheDisk(error: KvError): boolean {
+/** Whether the journal failed to write or was too busy. Such an error says nothing about the entry. */
+function isJournalFailure(error: KvError): boolean {
   return error.code === 'KV_STORE_FAILED' || error.code === 'KV_OVERLOADED';
 }
 
