@@ -186,7 +186,8 @@ export class Store {
     else if (record === 'unknown-format') done({ kind: 'failed', error: newerFormat() });
     else if (isSetRecord(record)) {
       const nowMs = this.#parts.env.clock.wallMs();
-      // Only the merge can tell whether a set with values adds any.
+      // A set may only remove values, which a full disk must still allow. So it is admitted as a
+      // delete, and the merge, which alone can tell, refuses it if it adds a value.
       const refusesValues = (): KvError | undefined => this.#parts.refuses?.(useOf(mutation), 0);
       const update = new SetMerge({ record, repair: mutation.repair, nowMs, refusesValues });
       // The stored head is read only to size the batch. The writer reads the record again, and reports any problem.
