@@ -49,8 +49,10 @@ export function forwardReads({ chunks }: Content): ObjectReader['read'] {
       bytes.set(part, filled);
       filled += part.length;
       const next = filled < length ? (await source.next()).value : undefined;
-      if (next === undefined)
-        return (last = { at: position, bytes: bytes.subarray(0, filled) }).bytes;
+      if (next === undefined) {
+        last = { at: position, bytes: bytes.subarray(0, filled) };
+        return last.bytes;
+      }
       chunk = { at: chunk.at + chunk.bytes.length, bytes: next };
     }
   };
