@@ -44,8 +44,26 @@ export interface Wrapper {
 }
 
 /**
- * Where the splitter is. An `object` stands at the top level, and is `closed` until the rest of its
- * line shows that the bracket was meant. A `bracket` is a `[` that may not be JSON.
+ * Where the splitter is. It starts `between` values at the top level. "row" marks where a row ends.
+ *
+ *     between ─ # ───────▶ comment ─ line end ─▶ between
+ *     between ─ no JSON ─▶ junk ──── line end ─▶ between, row     (JSON Lines only)
+ *
+ *     between ─ { ───────▶ object ── last } ───▶ closed
+ *                          object ── broken ───▶ between, row
+ *                          closed ── line end, { or [ ─▶ between, row
+ *                          closed ── other text ─▶ junk
+ *
+ *     between ─ [ ───────▶ array ─── a value ──▶ element ─ , or ] ─▶ array, row
+ *                          array ─── ] ────────▶ between, or the wrapper around it
+ *     between ─ [ ───────▶ bracket ─ { or line end ─▶ array       (JSON Lines only)
+ *                          bracket ─ other text ─▶ junk
+ *
+ *     between ─ { ───────▶ wrapper ─ [ on its path ─▶ array       (with a `Wrapper` only)
+ *                          wrapper ─ last } ───▶ between
+ *
+ * An object is `closed` until the rest of its line shows that the bracket was meant. A `bracket` is
+ * a `[` that may not be JSON.
  */
 type State =
   | 'between'
