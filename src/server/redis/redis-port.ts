@@ -65,7 +65,8 @@ export class RedisPort {
   readonly #listening: Server;
   readonly #served = new WeakMap<Inbound, Connection>();
   #bound: HostPort;
-  #state: 'open' | 'shut' | 'opening' | 'closed' = 'open';
+  /** A `suspended` port takes no new connections while the node refuses clients. `closed` is final. */
+  #state: 'open' | 'suspended' | 'resuming' | 'closed' = 'open';
   readonly #tasks: TaskGroup;
 
   constructor(parts: RedisPortParts) {
@@ -176,17 +177,17 @@ export class RedisPort {
     void this.#scripts.close();
   }
 
-  /** A client in cluster mode stays with a listener that replies with errors, so the port must shut. */
+  /** A client in cluster mode stays with a listener that replies with errors, so the port is suspended. */
   #followRefusal(): void {
     const refuses = this.#parts.refusal?.() !== undefined;
-    if (this.#state === 'shut' && !refuses) this.#reopen();
+    if (this.#state === 'suspended' && !refuses) this.#resume();
     if (this.#state !== 'open' || !refuses || this.gossip?.hasStandIn() !== true) return;
-    this.#state = 'shut';
+    this.#state = 'suspended';
     this.#listening.close();
   }
 
-  #reopen(): void {
-    this.#state = 'opening';
+  #resume(): void {
+    this.#state = 'resuming';
     this.#listening.removeAllListeners('error').removeAllListeners('listening');
     void listenOn(this.#listening, this.#bound)
       .catch((error: unknown) => {
@@ -196,7 +197,7 @@ export class RedisPort {
       })
       .then(() => {
         if (this.#state === 'closed') this.#listening.close();
-        else this.#state = this.#listening.listening ? 'open' : 'shut';
+        else this.#state = this.#listening.listening ? 'open' : 'suspended';
       });
   }
 
