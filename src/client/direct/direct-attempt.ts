@@ -12,8 +12,10 @@ import type { Timer } from '../../env/clock.js';
 import type { OperationContext } from '../operations/operation-context.js';
 import { isResponsive, type Attempt, type AttemptOwner } from '../operations/stall-detector.js';
 import { isWarm, takesTurn } from '../policies/route-policy.js';
+import type { ClientConnection } from '../transport.js';
 import { PartHeader, PartRequest } from './direct-part.js';
 import type { DirectPlan, DirectQuorums } from './direct-quorums.js';
+import { RackRead } from './rack-read.js';
 
 type Read = Extract<ClientResult, { readonly kind: 'read' }>;
 
@@ -62,6 +64,8 @@ export class DirectAttempt implements AttemptOwner {
   /** The replica that counts the operation, and whether it has. */
   #first = 0;
   #isCounted = false;
+  /** Set for a read whose first replica is in the client's rack. */
+  #rackRead: RackRead | undefined;
   /** The replies so far agree with this one. It has the value, if any has. */
   #read: Read | undefined;
   #reason: IndirectReason | undefined;
@@ -103,6 +107,8 @@ export class DirectAttempt implements AttemptOwner {
     const count = isWrite(request) ? plan.nodes.length : plan.needed;
     this.#first = this.#nextReplica();
     const attempt = this.#send(this.#first, 'counted', request.kind);
+    if (!isWrite(request) && this.#context.rack?.has(plan.nodes[this.#first]!) === true)
+      this.#rackRead = new RackRead(attempt);
     for (let sent = 1; sent < count; sent++)
       this.#send(this.#nextReplica(), 'plain', request.kind === 'get' ? 'exists' : request.kind);
     // A broken connection fails its part at once, so the owner is set only now.
@@ -156,7 +162,7 @@ export class DirectAttempt implements AttemptOwner {
   }
 
   #send(replica: number, role: DirectPart['role'], kind: ClientRequest['kind']): Attempt {
-    const { clock, rack, stalls, window } = this.#context;
+    const { clock, rack, stalls } = this.#context;
     const request = this.#request;
     const plan = this.#plan;
     const timeoutMs = this.#timeoutMs;
@@ -178,10 +184,7 @@ export class DirectAttempt implements AttemptOwner {
       if (!(result instanceof KvError)) {
         tookMs = rack?.record(attempt, result, stalls.pending) ?? tookMs;
         this.#recordTimes(result, attempt.sentMs, nowMs);
-        if (!isWrite(request) && rack?.has(plan.nodes[replica]!) === true)
-          this.#quorums.recordOwnRack(connection, this.#states[replica] === 'late');
-        // The window sizes itself by the values that reads return.
-        if (role === 'counted') window.recordReply(resultValueBytes(result));
+        if (role === 'counted') this.#recordValue(connection, resultValueBytes(result), nowMs);
       }
       this.#states[replica] = this.#record(replica, result);
       if (this.#states[replica] === 'served' && role === 'counted') attempt.replyTime.add(tookMs);
@@ -189,6 +192,13 @@ export class DirectAttempt implements AttemptOwner {
       else this.#evaluate();
     });
     return attempt;
+  }
+
+  #recordValue(connection: ClientConnection, bytes: number | undefined, nowMs: number): void {
+    // The window sizes itself by the values that reads return.
+    this.#context.window.recordReply(bytes);
+    const isSlow = this.#rackRead?.recordReply(bytes ?? 0, nowMs);
+    if (isSlow === false) this.#quorums.unmarkLate(connection);
   }
 
   #recordTimes({ tookMs, direct }: ClientResult, sentMs: number, nowMs: number): void {
@@ -273,6 +283,11 @@ export class DirectAttempt implements AttemptOwner {
       return;
     }
     const nowMs = this.#context.clock.monotonicMs();
+    const graceMs = pending.includes(this.#first) ? (this.#rackRead?.graceMs(nowMs) ?? 0) : 0;
+    if (graceMs >= 1 && graceMs < leftMs / 2) {
+      this.#wait(graceMs, leftMs);
+      return;
+    }
     this.#wait(leftMs, leftMs);
     if (pending.every((replica) => connections[replica]!.hasUnsent?.() !== true))
       this.#lastWaitMs = leftMs;

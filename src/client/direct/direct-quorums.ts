@@ -91,8 +91,6 @@ export class DirectQuorums {
   readonly #hot: KeyMarks;
   readonly #avoidedUntilMs = new WeakMap<ClientConnection, number>();
   readonly #lateUntilMs = new WeakMap<ClientConnection, number>();
-  /** The replicas in the client's rack whose latest reply came in time. */
-  readonly #punctual = new WeakSet<ClientConnection>();
   readonly #unreported = { reads: new UnreportedTimes(), writes: new UnreportedTimes() };
   readonly #indirect: Partial<Record<IndirectReason, number>> = {};
   #direct = 0;
@@ -167,10 +165,8 @@ export class DirectQuorums {
     this.#lateUntilMs.set(connection, nowMs + LATE_MS);
   }
 
-  /** Avoiding the client's own rack costs money, so a single delay there ends with its reply. */
-  recordOwnRack(connection: ClientConnection, wasLate: boolean): void {
-    if (!wasLate) this.#punctual.add(connection);
-    else if (this.#punctual.delete(connection)) this.#lateUntilMs.delete(connection);
+  unmarkLate(connection: ClientConnection): void {
+    this.#lateUntilMs.delete(connection);
   }
 
   isLate(connection: ClientConnection, nowMs: number): boolean {

@@ -109,6 +109,37 @@ it('returns to its rack soon after a single delay there', async () => {
   expect((await cluster.run(client.get('k1'))).coordinator).toBe('n2');
 });
 
+it('waits for its rack while a burst of large values arrives from there', async () => {
+  const cluster = await inThreeRacks(3);
+  const { client, bytes } = await clientOf(cluster, { rack: 'c' });
+  for (const key of KEYS) await cluster.run(client.put(key, LARGE, { level: 'all' }));
+  cluster.network.options = { ...cluster.network.options, bytesPerMs: 125_000 };
+  await getInTurn(cluster, client, 64);
+  const { a, b } = bytes;
+  await cluster.run(Promise.all([...KEYS, ...KEYS].map((key) => client.get(key))));
+  await getInTurn(cluster, client, 8);
+  await cluster.scheduler.advance(100);
+  expect(bytes).toMatchObject({ a, b });
+});
+
+it('passes over a slow replica in its rack as quickly with concurrent large gets', async () => {
+  const totalMs = async (rack: string | undefined): Promise<number> => {
+    const cluster = await inThreeRacks(3);
+    await warmClient(cluster, 'other', { direct: false });
+    const { client } = await clientOf(cluster, { rack });
+    for (const key of KEYS) await cluster.run(client.put(key, LARGE, { level: 'all' }));
+    const latencyMs = (from: string): number => (from === 'n2' ? 40 : 0.2);
+    cluster.network.options = { latencyMs, loss: () => 0 };
+    const startMs = cluster.scheduler.nowMs();
+    for (let round = 0; round < 10; round++) {
+      await cluster.run(Promise.all(KEYS.map((key) => client.get(key))));
+      await cluster.scheduler.advance(25);
+    }
+    return cluster.scheduler.nowMs() - startMs;
+  };
+  expect(await totalMs('c')).toBeLessThan((await totalMs(undefined)) + 20);
+});
+
 it('a coordinator that is no replica takes the value from its own rack', async () => {
   const cluster = await inThreeRacks(6);
   // The other racks are nearer, so only the rack can explain the choice.
