@@ -4,6 +4,7 @@ import { quoteBytes } from '../core/quote-bytes.js';
 import type { Version } from '../core/version/version.js';
 import type { TraceView } from '../core/views/trace-views.js';
 import { utf8DecodeStrict } from '../stdx/bytes.js';
+import { keepShapes } from '../stdx/keep-shapes.js';
 
 /** The raw result of a read: whether the key has a value, and which node coordinated. */
 type ReadResult = Extract<ClientResult, { readonly kind: 'read' }>;
@@ -138,6 +139,9 @@ export class NoValue extends ReadResultBase {
     return undefined;
   }
 }
+
+const SAMPLE = { coordinator: '', tookMs: 0.5 } as ReadResult;
+keepShapes(new NoValue(SAMPLE), new FoundValue(new Uint8Array(0), new Uint8Array(0), SAMPLE));
 
 /** Wraps a raw read result for `get`. */
 export function getResult(key: Uint8Array, result: ReadResult): GetResult {

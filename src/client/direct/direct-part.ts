@@ -1,9 +1,12 @@
 import type { DirectPart, Fallback } from '../../core/direct.js';
-import type { ClientRequest } from '../../core/operations.js';
+import { isWrite, type ClientRequest } from '../../core/operations.js';
+import { withVersion } from '../../core/retry/retried-write.js';
 import type { RoutedCaller } from '../../core/security/routed-caller.js';
 import type { Lifetime } from '../../core/version/time-to-live.js';
 import type { Version } from '../../core/version/version.js';
+import { keepShapes } from '../../stdx/keep-shapes.js';
 import { transientBytes } from '../../stdx/transient-bytes.js';
+import { SAMPLE_REQUESTS } from '../input/key-requests.js';
 import type { DirectPlan } from './direct-quorums.js';
 
 type HeaderPlan = Pick<DirectPlan, 'fingerprint' | 'needed'> & {
@@ -78,6 +81,14 @@ export class PartRequest {
 /** What a coordinator is asked instead. */
 export function withFallback(request: ClientRequest, fallback: Fallback): ClientRequest {
   return { ...request, fallback };
+}
+
+for (const sample of SAMPLE_REQUESTS) {
+  const version = { ms: NaN, logical: 0, writerHi: NaN, writerLo: NaN };
+  const request = isWrite(sample) ? withVersion(sample, version) : sample;
+  const header = new PartHeader('plain', { map: { epoch: 0 }, fingerprint: NaN, needed: 0 }, NaN);
+  const fallback = { reason: 'level', lostMs: NaN, isCounted: false } as const;
+  keepShapes(new PartRequest(request, request.kind, header), withFallback(request, fallback));
 }
 
 function copyOf(bytes: Uint8Array): Uint8Array {

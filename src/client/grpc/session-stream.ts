@@ -28,8 +28,10 @@ import {
 } from '../../rpc/stream-link.js';
 import { ChunkAssembly } from '../../rpc/wire/chunk.js';
 import { clientOpBytes, SESSION_CHUNK_FIELD, writeClientOp } from '../../rpc/wire/client-frame.js';
-import type { ProtoWriter } from '../../rpc/wire/proto-writer.js';
+import { ProtoReader } from '../../rpc/wire/proto-reader.js';
+import { ProtoWriter } from '../../rpc/wire/proto-writer.js';
 import { decodeServerFrame, type OpResult } from '../../rpc/wire/server-frame.js';
+import { keepShapes } from '../../stdx/keep-shapes.js';
 import { QueueFull, showsStarvation, type AdmitsCluster } from '../transport.js';
 import { Linger } from './linger.js';
 
@@ -128,6 +130,17 @@ class Operation implements Awaited {
     this.#stream.ended(this, sent ? noReplyError(this.request, error.message) : error);
   }
 }
+
+const NO_BYTES = new Uint8Array(0);
+keepShapes(
+  new ProtoReader(NO_BYTES),
+  new ProtoWriter(0),
+  new Operation(
+    { kind: 'get', key: NO_BYTES, namespace: '', level: '', trace: false },
+    { stream: { lastFrameMs: NaN, ended: () => undefined }, beganMs: NaN, remainingMs: NaN },
+    () => undefined,
+  ),
+);
 
 /**
  * A session with one node. Operations from one event-loop turn are batched, and replies are matched

@@ -1,5 +1,6 @@
 import { canonicalLevel } from '../../core/consistency-level.js';
 import type { Lifetime } from '../../core/version/time-to-live.js';
+import { keepShapes } from '../../stdx/keep-shapes.js';
 import type { ClientOptions, GetOptions, PutOptions, ReadOptions } from '../options.js';
 
 export type Defaults = Pick<ClientOptions, 'namespace' | 'level'>;
@@ -63,3 +64,12 @@ export class PutRequest extends KeyRequest<'put'> {
     this.expiresAtMs = given.options.expiresAtMs ?? undefined;
   }
 }
+
+const NO_BYTES = new Uint8Array(0);
+const NONE = { options: {}, defaults: {} };
+export const SAMPLE_REQUESTS = [
+  new ReadRequest('get', NO_BYTES, NONE),
+  new DeleteRequest(NO_BYTES, NONE),
+  new PutRequest(NO_BYTES, NO_BYTES, NONE),
+] as const;
+keepShapes(...SAMPLE_REQUESTS);
