@@ -40,6 +40,8 @@ describe.each(['kv dev', 'npm start'] as const)('%s', (program) => {
     const pids = await serving(process);
     // Standard output may arrive after standard error, even if it was written first.
     await expect.poll(() => process.stdout).toMatch(/^dev {2}HEALTHY {3}2 nodes: 2 up/);
+    // The vote that a first write needs has already happened.
+    expect(process.stdout).not.toContain('no data yet');
     expect(process.stderr).toContain('try: npx kv put hello world');
     await expectEnd(process, { signal: 'SIGTERM', pids });
   });
