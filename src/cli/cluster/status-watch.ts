@@ -42,6 +42,7 @@ export interface StatusWatch {
   /** How long to wait for `until`. */
   readonly timeoutMs: number;
   readonly seen: (view: StatusView) => Promise<void>;
+  /** Called once for each outage, and again if its message changes. */
   readonly lost: (error: KvError) => Promise<void>;
 }
 
@@ -61,10 +62,11 @@ export async function watchStatus(watch: StatusWatch, signal: AbortSignal): Prom
   for (;;) {
     const startedMs = performance.now();
     const first = last === undefined;
+    const outage = last instanceof KvError ? last.message : undefined;
     last = await pollOnce(watch.fetch, signal);
     if (last instanceof KvError) {
       if (!last.row.retryable || (first && until === undefined)) throw last;
-      await watch.lost(last);
+      if (last.message !== outage) await watch.lost(last);
     } else {
       await watch.seen(last);
       const hasNodes = lackOfNodes(last, watch.nodes) === undefined;

@@ -6,7 +6,7 @@ const MAX_SHOWN = 5;
 
 /**
  * Merges errors from several nodes, using the first error's code and advice and the first few
- * messages.
+ * messages. A message that several nodes gave appears once, with their number.
  */
 export function mergeErrors(errors: readonly KvError[]): KvError {
   const [first] = errors;
@@ -15,8 +15,11 @@ export function mergeErrors(errors: readonly KvError[]): KvError {
   if (errors.every((error) => error instanceof HandshakeError))
     return new KvError('KV_TLS_FAILED', first.message, { reason, subject, cause: first });
   if (errors.length === 1) return first;
-  const more = errors.length > MAX_SHOWN ? [`and ${errors.length - MAX_SHOWN} more`] : [];
-  const message = [...errors.slice(0, MAX_SHOWN).map((error) => error.message), ...more].join('; ');
+  const counts = new Map<string, number>();
+  for (const { message } of errors) counts.set(message, (counts.get(message) ?? 0) + 1);
+  const texts = [...counts].map(([text, count]) => (count > 1 ? `${text} (${count} times)` : text));
+  const more = texts.length > MAX_SHOWN ? [`and ${texts.length - MAX_SHOWN} more`] : [];
+  const message = [...texts.slice(0, MAX_SHOWN), ...more].join('; ');
   return new KvError(first.code, message, { reason, subject, hints, cause: errors });
 }
 

@@ -30,7 +30,7 @@ function majorityAlert(
   const alive = voters.length - lost.length;
   if (alive >= majority(voters.length)) return undefined;
   const names = lost.map((id) => nameOf(context, id)).join(', ');
-  const message = `${alive} of ${voters.length} voters alive (${names} down): metadata cannot change, and no node can join, until a majority is up; ${opened ? 'reads and writes need no voters' : FIRST_WRITE}`;
+  const message = `${alive} of ${voters.length} voters alive (${names} down): metadata cannot change, and no node can join, until a majority is up${opened ? '' : `; ${FIRST_WRITE}`}`;
   // Voters that respond, or that are behind a cut link, may still decide without this node.
   const reached = new Set(nodes.filter(({ liveness }) => liveness === 'up').map(({ dc }) => dc));
   const mayRun = nodes.some(

@@ -43,6 +43,7 @@ const SILENT_SEEDS = { waitMs: 15_000, retryMs: 1_000 };
 const RIVALS = { everyMs: 2_000, patience: 4 };
 /** The step of a node that has taken its cluster id. */
 const STARTING = 'starting';
+const RESTORING = 'restoring its data from a backup';
 
 interface RestoreNodeParts {
   readonly env: NodeEnv;
@@ -79,7 +80,7 @@ export async function restoredIdentity(
     env.log[note === undefined ? 'warn' : 'info'](message);
     return { known, isRepeated: current && isUnagreed(current) && note?.isRepeated };
   }
-  setStartingError(new KvError('KV_NOT_READY', `the node is restoring ${name} from a backup`));
+  setStartingError(new KvError('KV_NOT_READY', `${name} is ${RESTORING}`));
   const seeds = seedEnv(env, tls);
   const ask = () => seedReplies(() => querySeeds(config.join, seeds), env);
   const replies = await ask();
@@ -167,9 +168,9 @@ async function restoreFrom(
   const job = restoreId(unfinishedByNode(state) ?? { version: '' });
   const onProgress: NonNullable<ProgressEnv['onProgress']> = (line, step) => {
     const own = { job, node: name, backup: backupId, cluster: state.clusterName, clusterId };
-    setStartingError(new NodeLoading(`the node is ${line}`, { ...own, ...step }));
+    setStartingError(new NodeLoading(`${name} is ${line}`, { ...own, ...step }));
   };
-  onProgress(`restoring ${name} from a backup`, { step: 'reading', share: 0 });
+  onProgress(RESTORING, { step: 'reading', share: 0 });
   const confirm = async (): Promise<Admission> => {
     const admission = await admit(await ask());
     onProgress(STARTING, { step: STARTING, share: 0 });

@@ -91,7 +91,7 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
   const fatal = new Deferred<KvError>();
   const base = processEnv(context);
   let node: KvNode | undefined;
-  let starting = new KvError('KV_NOT_READY', 'the node is starting');
+  let starting = new KvError('KV_NOT_READY', `${config.name ?? 'the node'} is starting`);
   const setStartingError = (error: KvError): void => void (starting = error);
   const settings = (): DescribedSettings => describeSized(context.settings, sized, node);
   const state = { settings, node: () => node, starting: () => starting };

@@ -59,6 +59,10 @@ describe('the health metrics', () => {
       'KV_NODE_DOWN bad node n3': 1,
       'KV_NO_VOTER_MAJORITY bad cluster ': 1,
     });
+    // Reads and writes fail here, so the voters' alert must not say that they work.
+    const { alerts } = await cluster.run(cluster.at('n1').node.admin.status());
+    const voters = alerts.find(({ code }) => code === 'KV_NO_VOTER_MAJORITY');
+    expect(voters?.message).toMatch(/until a majority is up$/);
     await cluster.run(Promise.all([cluster.start('n2'), cluster.start('n3')]));
     await cluster.until(() => cluster.isSettled(3));
     expect((await agreed(cluster)).alerts).toEqual({});

@@ -81,6 +81,14 @@ describe('waiting for a healthy cluster', () => {
     expect(notes).toEqual(['KV_UNREACHABLE', 'DEGRADED', 'KV_UNREACHABLE', 'HEALTHY']);
   });
 
+  it('reports an outage once, and again if its message changes', async () => {
+    const starting = new KvError('KV_NOT_READY', 'n1 is starting');
+    const { watch, notes } = watchOf([lost, lost, starting, starting, starting, 'HEALTHY']);
+
+    await watchStatus(watch, never);
+    expect(notes).toEqual(['KV_UNREACHABLE', 'KV_NOT_READY', 'HEALTHY']);
+  });
+
   it('returns the last status on timeout', async () => {
     const { watch } = watchOf(['DEGRADED'], { timeoutMs: 1 });
     const end = await watchStatus(watch, never);

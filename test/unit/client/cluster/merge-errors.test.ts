@@ -27,6 +27,13 @@ it.each([
   expect(printed.split('\n').filter((line) => !/^\s+at /.test(line)).length).toBeLessThan(12);
 });
 
+it('a message that several nodes gave appears once', () => {
+  const errors = ['the node is draining', 'n2 is starting', 'the node is draining'].map(
+    (message) => new KvError('KV_NOT_READY', message),
+  );
+  expect(mergeErrors(errors).message).toBe('the node is draining (2 times); n2 is starting');
+});
+
 it('the details that are not printed can be read, copied and serialised', () => {
   expect(many.cause).toBe(one);
   expect(Object.fromEntries(Object.entries(many))).toMatchObject({ replicas });
