@@ -274,7 +274,7 @@ export const ERRORS = {
   KV_NO_VOTER_MAJORITY: row(
     [75, 'UNAVAILABLE', true],
     'A metadata change needs a majority of the voters, and too few are available.',
-    'Bring the named voters back; reads and writes continue meanwhile. If they are permanently lost, choose new voters.',
+    'Bring the named voters back; ranges with a quorum still serve meanwhile. If they are permanently lost, choose new voters.',
   ),
   KV_EPOCH_CHANGED: row(
     [75, 'UNAVAILABLE', true],
