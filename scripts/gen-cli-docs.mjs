@@ -29,18 +29,37 @@ export async function renderCliDocs(manifest) {
   const { shared, homes } = placeFlags(commands, groups);
   const blocks = [
     INTRODUCTION,
-    table(
-      ['Command', 'Description'],
-      commands.map((command) => [link(nameOf(command)), prose(command.summary)]),
-    ),
+    index(commands),
     '## Common flags',
-    ...groups.flatMap(({ title, flags }) => [`### ${capitalise(title)}`, flagTable(flags)]),
+    ...groups.flatMap((group) => groupBlocks(group, commands)),
     '### Shared flags',
     flagTable(shared),
     '## Commands',
     ...commands.flatMap((command) => commandBlocks(command, groups, homes)),
   ];
   return (await format(PAGE, blocks.filter(Boolean).join('\n\n'))).code;
+}
+
+/** Links to every command, with one line for those that share their first word. */
+function index(commands) {
+  const topicOf = ({ id }) => id.split(':')[0];
+  const lines = [...new Set(commands.map(topicOf))].map((topic) => {
+    const members = commands.filter((command) => topicOf(command) === topic);
+    const head = members.some(({ id }) => id === topic) ? link(`kv ${topic}`) : `kv ${topic}`;
+    const links = members
+      .filter(({ id }) => id !== topic)
+      .map((command) => link(nameOf(command), nameOf(command).replace(`kv ${topic} `, '')));
+    return links.length === 0 ? `- ${head}` : `- ${head}: ${links.join(', ')}`;
+  });
+  return lines.join('\n');
+}
+
+/** Describes a common group once, and names the commands that lack it. */
+function groupBlocks({ title, users, flags }, commands) {
+  const others = commands.filter((command) => !users.includes(command));
+  const names = others.map((command) => `\`${nameOf(command)}\``).join(', ');
+  const scope = `Every command accepts these flags${names && `, except ${names}`}.`;
+  return [`### ${capitalise(title)}`, scope, flagTable(flags)];
 }
 
 /** Finds the flags of a help group that are shared by its commands. A few may redefine one. */
@@ -87,32 +106,47 @@ function rowOf(flag) {
 }
 
 function commandBlocks(command, groups, homes) {
-  const used = groups.filter(({ users }) => users.includes(command));
   const flags = ownFlags(command, groups);
   const under = (home) => flags.filter((flag) => homes.get(rowOf(flag)) === home);
   const names = (home) => under(home).map(({ name }) => `\`--${name}\``);
   const accepted = [...new Set(flags.map((flag) => homes.get(rowOf(flag))))]
     .filter((home) => home !== nameOf(command))
-    .map((home) => `${names(home).join(', ')} (see ${link(home)})`);
-  if (used.length > 0) accepted.push(`the ${used.map(({ title }) => link(title)).join(' and ')}`);
+    .map((home) => link(home, names(home).join(', ')));
   const args = Object.values(command.args);
-  const examples = (command.examples ?? []).map((example) =>
-    example
-      .replaceAll('<%= config.bin %>', 'kv')
-      .replaceAll('<%= command.id %>', command.id.replaceAll(':', ' ')),
-  );
+  const usage = [nameOf(command), ...args.map(argUsage)].join(' ');
+  const summary = `${prose(command.summary)}.`;
+  const examples = examplesOf(command);
   return [
     `### ${nameOf(command)}`,
-    `\`${[nameOf(command), ...args.map(argUsage)].join(' ')}\`: ${prose(command.summary)}.`,
+    args.length === 0 ? capitalise(summary) : `\`${usage}\`: ${summary}`,
     prose(command.description ?? ''),
     table(
-      ['Argument', 'Description'],
-      args.map((arg) => [`\`${arg.name.toUpperCase()}\``, describe(arg)]),
+      ['Argument or flag', 'Description'],
+      [
+        // The usage line shows which arguments are required.
+        ...args.map((arg) => [
+          `\`${arg.name.toUpperCase()}\``,
+          describe({ ...arg, required: false }),
+        ]),
+        ...under(nameOf(command)).map((flag) => [flagUsage(flag), describe(flag)]),
+      ],
     ),
-    flagTable(under(nameOf(command))),
-    accepted.length > 0 && `Accepts ${accepted.join('; ')}.`,
+    accepted.length > 0 && `Also accepts ${accepted.join(', ')}.`,
     examples.length > 0 && ['```sh', ...examples, '```'].join('\n'),
   ];
+}
+
+/** Leaves out the examples that repeat the heading, alone or with a common output flag. */
+function examplesOf(command) {
+  const name = nameOf(command);
+  const repeats = [name, `${name} --json`, `${name} -o wide`];
+  return (command.examples ?? [])
+    .map((example) =>
+      example
+        .replaceAll('<%= config.bin %>', 'kv')
+        .replaceAll('<%= command.id %>', command.id.replaceAll(':', ' ')),
+    )
+    .filter((example) => !repeats.includes(example));
 }
 
 function nameOf({ id }) {
@@ -165,8 +199,8 @@ function prose(text) {
   return text.replace(/(`[^`]*`)|[*<~]/g, (match, code) => code ?? `\\${match}`);
 }
 
-function link(heading) {
-  return `[${heading}](#${heading.replaceAll(' ', '-')})`;
+function link(heading, text = heading) {
+  return `[${text}](#${heading.replaceAll(' ', '-')})`;
 }
 
 function capitalise(text) {
