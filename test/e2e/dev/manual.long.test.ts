@@ -1,14 +1,16 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { examplesOf, USER_PAGES, type Example } from '../../support/docs/pages.js';
+import { examplesOf, textOf, USER_PAGES, type Example } from '../../support/docs/pages.js';
 import { PASSWORD, Reader } from './reader.js';
 
 /**
- * Every example of every user page runs here, on the tutorial's cluster, unless this table says why
- * it cannot. A key is the id of one example, or a whole page. `manual-commands.test.ts` still parses
- * the commands of these.
+ * Every example of every user page runs here, in a reader's order and on one cluster, unless this
+ * table says why it cannot. A key is the id of one example, or a whole page.
+ * `manual-commands.test.ts` still parses the commands of these.
  */
 const NOT_RUN: Readonly<Record<string, string>> = {
-  'README.md': 'readme.test.ts runs its commands and its program',
+  'README.md#kv': 'builds the clone and runs these tests',
+  'docs/operating/deployment.md#install': 'needs root; package.test.ts installs the package',
+  'docs/operating/upgrading.md#a-cluster-started-by-hand': 'by-hand.test.ts runs it',
   'docs/operating/backup.md#s3': 'needs an S3 server',
   'docs/operating/backup.md#encryption': 'needs nodes with the key',
   'docs/reference/backup.md#live-disks': 'needs a spare disk',
@@ -24,7 +26,7 @@ const NOT_RUN: Readonly<Record<string, string>> = {
   'docs/operating/deployment.md#routers-with-systemd': 'test/deploy runs it',
   'docs/operating/deployment.md#several-nodes-on-one-machine': 'needs other machines',
   'docs/operating/deployment.md#rolling-restarts': 'needs other machines',
-  'docs/reference/incidents.md#a-node-is-permanently-lost': 'needs dead nodes',
+  'docs/operating/dead-machine.md#remove-it': 'needs a fourth machine',
   'docs/reference/incidents.md#a-node-has-lost-its-volume': 'in-place.test.ts runs it',
   'docs/reference/incidents.md#most-voters-are-lost': 'needs dead nodes',
   'docs/reference/incidents.md#most-owners-of-a-range-are-lost': 'needs dead nodes',
@@ -60,33 +62,18 @@ const NOT_RUN: Readonly<Record<string, string>> = {
   'docs/operating/users.md#recover-access': 'asks for a password',
 };
 
-/** What the text around an example assumes. Each page starts with a cluster without data. */
+/** What the text around an example assumes. A page must create its own namespaces. */
 const SET_UP: Readonly<Record<string, string>> = {
-  'docs/operating/audit.md#reading-it': 'kv user enable app',
-  'docs/operating/backup.md#make-a-backup':
-    'kv namespace create orders && kv put -n orders order:1042 tea',
-  'docs/operating/backup.md#restore': 'kv namespace drop orders --confirm orders',
-  'docs/operating/backup.md#restore-with-many-cores-and-machines':
-    'kv namespace drop orders --confirm orders',
-  'docs/operating/backup.md#restore-beside-live-data':
-    'kv put -n orders order:1042 milk; now=$(node -p "new Date().toISOString()")',
-  'docs/coding/client.md#serial-mode': 'kv namespace create accounts --mode serial',
-  'docs/coding/client.md#siblings-mode': 'kv namespace create carts --mode siblings',
   'docs/coding/client.md#tls-and-logins': `(umask 077; echo ${PASSWORD} > password) &&
     kv user enable app && kv user passwd app --new-password-file password && kv cert user app --out .`,
-  'docs/coding/data.md#scan': 'kv namespace create orders',
   'docs/operating/monitoring.md#find-a-hot-key':
     'kv put post:9 Hello && yes post:9 | head -2000 | kv get --batch',
-  'docs/operating/monitoring.md#limit-the-rate':
-    'kv namespace create imports; kv namespace create carts',
-  'docs/reference/incidents.md#the-disk-is-nearly-full': 'echo hello > keys.txt',
-  'docs/operating/operations.md#adding-nodes': 'kv put hello world',
-  'docs/operating/data-centres.md#data-centres': 'kv put hello world',
 };
 
 /** Transcripts whose numbers depend on the load or on what ran before. */
 const FIGURES_VARY = [
   'docs/operating/backup.md#make-a-backup',
+  'docs/operating/full-disk.md#see-what-takes-the-space',
   'docs/operating/capacity.md#start-with-three-machines',
   'docs/operating/data-centres.md#data-centres',
   'docs/operating/monitoring.md#find-a-hot-key',
@@ -109,6 +96,7 @@ function take(...names: readonly string[]): readonly Example[] {
     .filter((one) => remaining.delete(one));
 }
 
+const readme = take('README.md');
 const tutorial = take('docs/tutorial.md');
 const withNodeDown = take(
   'docs/reference/incidents.md#incidents',
@@ -122,8 +110,19 @@ const secure = take(
   'docs/coding/client.md#tls-and-logins',
   'docs/operating/tls.md',
 );
-/** These add to the cluster for good. */
-const growing = take('docs/operating/router.md', 'docs/operating/data-centres.md');
+/** These change the cluster's members for good. */
+const last = take(
+  'docs/operating/dead-machine.md',
+  'docs/operating/router.md',
+  'docs/operating/data-centres.md',
+);
+const indexed = textOf('docs/README.md').match(/(?<=\]\()[\w/-]+\.md/g) ?? [];
+// The first shows `kv storage show` without the column that a later page's compression adds.
+const others = take(
+  'docs/operating/full-disk.md',
+  ...indexed.map((page) => `docs/${page}`),
+  ...USER_PAGES,
+);
 
 const reader = new Reader();
 
@@ -137,13 +136,6 @@ function run(examples: readonly Example[]): void {
   });
 }
 
-function runByPage(examples: readonly Example[]): void {
-  describe.each([...new Set(examples.map(pageOf))])('without data, from %s,', (page) => {
-    beforeAll(() => reader.empty());
-    run(examples.filter((one) => pageOf(one) === page));
-  });
-}
-
 beforeAll(() => reader.install(RUN));
 afterAll(() => reader.leave());
 
@@ -153,15 +145,16 @@ it('the tables name only examples and pages that exist', () => {
   expect(listed.filter((name) => !names.includes(name))).toEqual([]);
 });
 
-describe('from an installed package, the tutorial runs:', () => {
-  run(tutorial);
+describe('from an installed package, the README and the tutorial run:', () => {
+  run([...readme, ...tutorial]);
 
-  it('the node that it added has exited', async () => {
-    expect(await reader.addedNodes[0]?.ended).toEqual({ code: 0, signal: null });
+  it('the nodes that they added have exited', async () => {
+    const ends = await Promise.all(reader.addedNodes.map((node) => node.ended));
+    expect(ends.map(({ code }) => code)).toEqual([0, 0]);
   });
 });
 
-runByPage([...remaining]);
+describe('with the data that the earlier pages left,', () => run(others));
 
 describe('while n2 is down,', () => {
   beforeAll(async () => {
@@ -173,7 +166,7 @@ describe('while n2 is down,', () => {
   run(withNodeDown);
 });
 
-runByPage(growing);
+describe('at last,', () => run(last));
 
 describe('on a secure cluster,', () => {
   beforeAll(async () => {

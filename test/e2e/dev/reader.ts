@@ -1,10 +1,13 @@
-import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, vi } from 'vitest';
-import { connect } from '../../../src/client/grpc/connect.js';
 import { shellQuote } from '../../../src/stdx/shell-words.js';
-import { defined } from '../../support/defined.js';
-import { commandLinesOf, printedBy, type Example } from '../../support/docs/pages.js';
+import {
+  commandLinesOf,
+  isTypedProgram,
+  printedBy,
+  type Example,
+} from '../../support/docs/pages.js';
 import { exitCodeOf, isShown, stepsOf, type Step } from '../../support/docs/transcript.js';
 import { finish, installClient, unpackRelease } from '../../support/processes/installed-kv.js';
 import { Stage } from '../../support/processes/stage.js';
@@ -12,23 +15,21 @@ import { ROOT, type StagedProcess } from '../../support/processes/staged-process
 import { endLocalCluster, recordedState } from './local-cluster.js';
 
 /** Lines of scripts that need a terminal, never end, or have placeholders. */
-const LINE_NOT_RUN = /^kv (?:dashboard|hints purge|whoami --user)|--follow|--worker|DIR ID/;
+const LINE_NOT_RUN = /^kv (?:dashboard|hints purge|whoami --user)|--follow|--worker/;
 
-/** Fits a script to three nodes, and to a shell that cannot answer prompts. */
+/** Fits a script to the cluster's ports, and to a shell that cannot answer prompts. */
 const SCRIPT_CHANGES: readonly (readonly [RegExp, string])[] = [
   [/HOST:PORT/, `$(node -p "require('$(ls $HOME/tmp/drill/*/state.json)').nodes[0].listen")`],
-  [/\bn[4-9]\b/g, 'n3'],
-  [/--rack r3/, '--rack rack1'],
-  [/--at 2026\S+/, '--at $now'],
-  [/^kv namespace drop (\S+)/, '$& --confirm $1'],
+  [/^kv namespace drop (\S+)(?=$| +#)/, '$& --confirm $1'],
   [/^kv namespace alter .* --replication \S+/, '$& --yes'],
   [/^kv user create app /, '$&--no-password '],
 ];
 
 /** These change nothing, and the reader waits a moment for the state that they show. */
 const VIEW =
-  /^kv (?:status|latency|hints list|ring owners|dc list|security status)|^curl|--dry-run/;
-const START = 'kv dev up --fresh';
+  /^kv (?:status|latency|hints list|ring owners|dc list|security status|storage show)|^curl|--dry-run/;
+/** What `npm start` runs. */
+const START = 'exec kv dev';
 const PATIENCE = { timeout: 40_000, interval: 1000 };
 export const PASSWORD = 'correct-horse';
 
@@ -48,10 +49,9 @@ export class Reader {
   isSecure = false;
   readonly #stage = new Stage();
   readonly #devDir = join(this.#stage.dir, 'kv/dev');
-  readonly #programs = new Map<string, string>();
-  #project: string | undefined;
+  #project = '';
 
-  /** Installs both packages, and compiles the programs against them with strict checks. */
+  /** Installs both packages, starts the cluster, and checks the programs as strict TypeScript. */
   async install(examples: readonly Example[]): Promise<void> {
     const { dir } = this.#stage;
     const project = (this.#project = await unpackRelease(this.#stage));
@@ -64,14 +64,11 @@ export class Reader {
       join(dir, 'client/node_modules/kv-client'),
       join(project, 'node_modules/kv-client'),
     );
-    await this.shell(START);
+    await this.#start(START).line(/serving until Ctrl-C/);
 
-    for (const [at, { id, language, code }] of examples.entries()) {
-      if (language !== 'ts' && language !== 'js') continue;
-      writeFileSync(join(project, `example-${at}.${language}`), code);
-      this.#programs.set(id, join(project, `example-${at}.js`));
-    }
-    const checks = { strict: true, exactOptionalPropertyTypes: true };
+    for (const [at, { code }] of examples.filter(isTypedProgram).entries())
+      writeFileSync(join(project, `example-${at}.ts`), code);
+    const checks = { strict: true, exactOptionalPropertyTypes: true, noEmit: true };
     const compilerOptions = { module: 'nodenext', target: 'es2022', ...checks };
     writeFileSync(join(project, 'tsconfig.json'), JSON.stringify({ compilerOptions }));
     writeFileSync(join(project, 'package.json'), '{ "type": "module" }');
@@ -82,9 +79,8 @@ export class Reader {
   async run(example: Example, { setUp, figuresVary, needsTraffic }: RunOptions): Promise<void> {
     const { language } = example;
     if (needsTraffic) await this.#startTraffic();
-    // A script's set-up shares its shell, so that it can set variables.
-    if (setUp !== undefined && language !== 'sh') await this.shell(setUp);
-    if (language === 'sh') await this.#runScript(example, setUp ?? '');
+    if (setUp !== undefined) await this.shell(setUp);
+    if (language === 'sh') await this.#runScript(example);
     else if (language === 'console') await this.#runTranscript(example, figuresVary);
     else await this.#runProgram(example);
   }
@@ -96,20 +92,11 @@ export class Reader {
     return shell.stdout;
   }
 
-  /** Removes all namespaces and keys, so that no page depends on another. */
-  async empty(): Promise<void> {
-    await using client = await connect(this.#node);
-    for (const { name } of (await client.namespaces()).namespaces)
-      if (name !== 'default')
-        await client.askAny((node, ms) => node.changeNamespace({ action: 'drop', name }, ms));
-    for await (const { key } of client.scan({ keysOnly: true })) await client.delete(key);
-  }
-
   async leave(): Promise<void> {
     for (const dir of ['tmp/drill/old', 'tmp/drill/new', 'kv/dev'])
       await endLocalCluster(join(this.#stage.dir, dir));
     await this.#stage.clear();
-    if (this.#project !== undefined) rmSync(this.#project, { recursive: true, force: true });
+    if (this.#project !== '') rmSync(this.#project, { recursive: true, force: true });
   }
 
   get #node(): string {
@@ -126,31 +113,27 @@ export class Reader {
   }
 
   /** Stops at a line whose exit code is not 0, or not the one that its comment announces. */
-  async #runScript(example: Example, setUp: string): Promise<void> {
+  async #runScript(example: Example): Promise<void> {
     const checked = commandLinesOf(example)
       .filter((line) => !LINE_NOT_RUN.test(line))
       .map((line) => {
         const fitted = SCRIPT_CHANGES.reduce((text, [from, to]) => text.replace(from, to), line);
         return `${fitted}\n[ $? = ${exitCodeOf(line)} ] || { echo ${shellQuote(`failed: ${line}`)}; exit 1; }`;
       });
-    await this.shell(['set -o pipefail', setUp, ...checked].join('\n'));
+    await this.shell(['set -o pipefail', ...checked].join('\n'));
   }
 
   async #runTranscript(example: Example, figuresVary: boolean): Promise<void> {
-    let isNodeStarting = false;
     for (const step of stepsOf(example)) {
       const { command } = step;
-      const isBackground = command.endsWith('&');
       const check = (output: string): void => {
         const report = `$ ${command}\n${output}\nThe page shows:\n${step.shown}`;
         expect(isShown(output, step.shown, { figuresVary }), report).toBe(true);
       };
       const outputOf = (): Promise<string> => this.#outputOf(step);
-      if (isBackground) this.addedNodes.push(this.#start(`exec ${command.slice(0, -1)}`));
+      if (command.endsWith('&')) this.addedNodes.push(this.#start(`exec ${command.slice(0, -1)}`));
       else if (VIEW.test(command)) await vi.waitFor(async () => check(await outputOf()), PATIENCE);
-      // A command fails and changes nothing until the cluster knows the node.
-      else check(await (isNodeStarting ? vi.waitFor(outputOf, PATIENCE) : outputOf()));
-      isNodeStarting = isBackground;
+      else check(await outputOf());
     }
   }
 
@@ -161,9 +144,9 @@ export class Reader {
   }
 
   async #runProgram(example: Example): Promise<void> {
-    const file = defined(this.#programs.get(example.id));
+    const file = join(this.#project, 'hello.mjs');
     const address = /n1\.example\.org|127\.0\.0\.1:7401/g;
-    writeFileSync(file, readFileSync(file, 'utf8').replace(address, this.#node));
+    writeFileSync(file, example.code.replace(address, this.#node));
     const output = await this.shell(`KV_PASSWORD=${PASSWORD} node '${file}'`);
     expect(output).toBe(printedBy(example));
   }
@@ -172,7 +155,7 @@ export class Reader {
   #start(script: string): StagedProcess {
     const { dir } = this.#stage;
     const fitted = script
-      .replace(/ \/(?=(?:mnt|tmp|var)\/)/g, ' $HOME/')
+      .replace(/ \/(?=tmp\/)/g, ' $HOME/')
       .replace(/127\.0\.0\.1:(?:7401|9401|7500)/g, (address) => {
         const { nodes, router } = recordedState(this.#devDir);
         const own = { 7401: nodes[0]?.listen, 9401: nodes[0]?.http, 7500: router?.listen };

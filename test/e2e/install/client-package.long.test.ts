@@ -3,15 +3,15 @@ import { join } from 'node:path';
 import { build } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { connect } from '../../../src/client/grpc/connect.js';
-import { examplesOf, printedBy } from '../../support/docs/pages.js';
+import { examplesOf, isTypedProgram, printedBy } from '../../support/docs/pages.js';
 import { finish, installClient } from '../../support/processes/installed-kv.js';
 import { startNode } from '../../support/processes/real-node.js';
 import { Stage } from '../../support/processes/stage.js';
 import { ROOT } from '../../support/processes/staged-process.js';
 
 /** The test of the manual runs the program with TLS, also with this package. */
-const PROGRAMS = examplesOf('docs/coding/client.md').filter(({ language }) => language === 'ts');
-const NAMESPACES = { accounts: 'serial', carts: 'siblings' } as const;
+const PROGRAMS = examplesOf('docs/coding/client.md').filter(isTypedProgram);
+const NAMESPACES = { bank: 'serial', carts: 'siblings' } as const;
 const ENTRIES = ['', '/grpc', '/system-env', '/errors'];
 
 /** Its folder is the project. It lies outside the checkout, so it finds none of kv's dependencies. */

@@ -22,10 +22,12 @@ async function freePort(): Promise<number> {
   }
 }
 
-/** Returns the commands of a section, with a free port in place of each one on the page. */
-export async function commandsOf(page: string, anchor: string): Promise<string> {
-  let commands = shellBlocksOf(page)
-    .filter(({ section }) => section === `${page}#${anchor}`)
+/** Returns the commands of some sections, with a free port in place of each one on the pages. */
+export async function commandsOf(...sections: readonly string[]): Promise<string> {
+  let commands = sections
+    .flatMap((name) =>
+      shellBlocksOf(name.replace(/#.*/, '')).filter(({ section }) => section === name),
+    )
     .flatMap(({ lines }) => lines)
     .join('\n');
   for (const address of new Set(commands.match(/127\.0\.0\.1:\d+/g)))
@@ -33,12 +35,12 @@ export async function commandsOf(page: string, anchor: string): Promise<string> 
   return commands;
 }
 
-/** Runs a script with `kv` on its path, and waits for its background jobs. */
+/** Runs a script with `kv` on its path, and then stops its background jobs. */
 export async function runScript(stage: Stage, script: string): Promise<CommandEnd> {
   const bin = join(stage.dir, 'bin');
   mkdirSync(bin);
   symlinkSync(join(ROOT, 'bin/run.js'), join(bin, 'kv'));
   const env = { PATH: `${bin}:${process.env['PATH'] ?? ''}` };
-  const shell = stage.run(['bash', '-c', `cd "$HOME"\n${script}\nwait`], { env });
+  const shell = stage.run(['bash', '-c', `cd "$HOME"\n${script}\nkill $(jobs -p)\nwait`], { env });
   return { ...(await shell.ended), stdout: shell.stdout, stderr: shell.stderr };
 }

@@ -69,7 +69,12 @@ export function printedBy({ code }: Block): string {
   return (code.match(/(?<=console\.log\(.*\); \/\/ ).*\n/g) ?? []).join('');
 }
 
-export const EXAMPLE_LANGUAGES: readonly string[] = ['sh', 'console', 'ts', 'js'];
+/** Whether a block is a program that needs only kv's types, and so must pass as TypeScript too. */
+export function isTypedProgram({ language, code }: Block): boolean {
+  return language === 'js' && !code.includes("from 'node:");
+}
+
+export const EXAMPLE_LANGUAGES: readonly string[] = ['sh', 'console', 'js'];
 
 export function examplesOf(page: string): readonly Example[] {
   return blocksOf(page)

@@ -9,7 +9,11 @@ const VARYING: Readonly<Record<string, RegExp>> = {
   DURATION: /\b(?:[\d.]+(?:ms|s|m|h))+\b/g,
   SIZE: /[\d.]+ (?:[KMGTP]i)?B\b/g,
   // Tokens are random, so a quarter of three replicas is not always 75.0 %.
-  SHARE: /\b7[45]\.\d%/g,
+  SHARE: /\b(?:33|7[45])\.\d%/g,
+  RING: /(?<=^ n\d )[|:#. ]+(?= SHARE)/gm,
+  SCRUB: /(?<=SIZE )(?:[\d.]+% |SHARE )?read\b.*/g,
+  // Each guide adds namespaces.
+  HOMES: /(?<=^dc\d up .* SIZE \d+) .*/gm,
   STATES: /^(?: n\d (?:up|down DURATION)){3}$/gm,
   NODES: /(?<=by|primary|replica|%)(?: n\d)+|^ n\d(?= up)/gm,
 };

@@ -45,6 +45,8 @@ describe.each(USER_PAGES)('%s', (page) => {
   it('has commands only in blocks that count as examples', () => {
     const others = blocksOf(page).filter(({ language }) => !EXAMPLE_LANGUAGES.includes(language));
     expect(others.filter(({ code }) => COMMAND.test(code))).toEqual([]);
+    // Readers save programs as `.mjs`.
+    expect(others.filter(({ language }) => language === 'ts')).toEqual([]);
     expect(proseOf(page).match(/(?<=\n\n) {4}\S.*|^ +```.*/gm)).toBeNull();
   });
 
