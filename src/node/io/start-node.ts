@@ -293,7 +293,7 @@ function followMetadata({ metadata, nodeId }: KvNode, { client }: Listeners): vo
 function announceRedis(node: KvNode, { redis, redisAddress }: Listeners, config: NodeConfig): void {
   const named = redisAddress && advertisedListener(config, redisAddress);
   if (redis !== undefined && named !== undefined)
-    redis.gossip = new ListenerGossip(node, named, config.redis.namespace);
+    redis.otherListeners = new ListenerGossip(node, named, config.redis.namespace);
 }
 
 /** Calls `then` once, when the node serves its peers. A node in maintenance does. */

@@ -55,7 +55,7 @@ const KEEPALIVE_MS = 60_000;
 /** The Redis port of a node or router. It serves plain and TLS connections. */
 export class RedisPort {
   /** Set once a node is in its cluster, if other machines can reach this port. */
-  gossip: OtherListeners | undefined;
+  otherListeners: OtherListeners | undefined;
   /** Set once something has asked for `/readyz`, so that there may be a load balancer. */
   isChecked = false;
   readonly #parts: RedisPortParts;
@@ -81,7 +81,7 @@ export class RedisPort {
       ...parts,
       settings: parts.config,
       rssBytes,
-      peers: () => this.gossip?.peers(),
+      peers: () => this.otherListeners?.peers(),
       prepareScript: (args, client) => scripts.prepare(args, client),
       commands: [scriptCommand(scripts)],
     });
@@ -161,7 +161,7 @@ export class RedisPort {
   async drain(): Promise<void> {
     if (this.isChecked) await this.#awaitBalancer();
     this.#state = 'closed';
-    await this.gossip?.withdraw();
+    await this.otherListeners?.withdraw();
     this.#listening.close();
     await this.#server.drain();
     this.close();
@@ -181,7 +181,7 @@ export class RedisPort {
   #followRefusal(): void {
     const refuses = this.#parts.refusal?.() !== undefined;
     if (this.#state === 'suspended' && !refuses) this.#resume();
-    if (this.#state !== 'open' || !refuses || this.gossip?.hasStandIn() !== true) return;
+    if (this.#state !== 'open' || !refuses || this.otherListeners?.hasStandIn() !== true) return;
     this.#state = 'suspended';
     this.#listening.close();
   }
