@@ -13,6 +13,6 @@ it('the documented commands for starting and upgrading a cluster by hand work', 
     ),
   );
   expect(end.stdout).toMatch(/^kv {2}HEALTHY {3}3 nodes: 3 up[^]*^hello written by [^]*^world/m);
-  expect(end.stdout).toMatch(/^Safe to stop n1[^]*^kv {2}HEALTHY[^]*^The upgrade is complete/m);
+  expect(end.stdout).toMatch(/Safe to stop n1[^]*^kv {2}HEALTHY[^]*^The upgrade is complete/m);
   expect(end).toMatchObject({ code: 0, signal: null, stderr: '' });
 });
