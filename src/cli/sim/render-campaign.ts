@@ -74,7 +74,6 @@ function renderPace({ totals, realMs }: Campaign): string {
 function countLines(campaign: Campaign, options: RenderOptions): readonly string[] {
   const { totals } = campaign;
   const { operations, linearized, forgotten, available } = totals;
-  const faults = Object.entries(totals.faults).sort(([a], [b]) => (a < b ? -1 : 1));
   const changes = Object.entries(totals.ringChanges).map(([kind, count]) => `${kind} ${count}`);
   const { status, dashboard } = totals.viewBytes;
   const sizes = [`status ${formatSize(status)}`, `dashboard ${formatSize(dashboard)}`];
@@ -125,14 +124,14 @@ function countLines(campaign: Campaign, options: RenderOptions): readonly string
         )),
     ...(status === 0 ? [] : flow(sizes, options.width)),
     ...(changes.length === 0 ? [] : flow(['ring changes', ...changes], options.width)),
-    ...flow(
-      [
-        'faults',
-        ...(faults.length === 0 ? ['none'] : faults.map(([kind, count]) => `${kind} ${count}`)),
-      ],
-      options.width,
-    ),
+    ...flow(['excused', ...countsByName(totals.excused)], options.width),
+    ...flow(['faults', ...countsByName(totals.faults)], options.width),
   ];
+}
+
+function countsByName(counts: Readonly<Record<string, number>>): readonly string[] {
+  const sorted = Object.entries(counts).sort(([a], [b]) => (a < b ? -1 : 1));
+  return sorted.length === 0 ? ['none'] : sorted.map(([name, count]) => `${name} ${count}`);
 }
 
 function foundLines(

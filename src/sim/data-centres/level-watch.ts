@@ -45,7 +45,10 @@ export class LevelWatch {
 
   /** Call it once, after the run. */
   checkAvailability(): Available {
-    return this.availability.check((one, text) => this.#report('level-unavailable', one, text));
+    return this.availability.check({
+      report: (one, text) => this.#report('level-unavailable', one, text),
+      excuse: (excuse) => this.#parts.findings.excuse(excuse),
+    });
   }
 
   sent(client: string, { level }: ClientRequest, node: string): void {
@@ -66,14 +69,13 @@ export class LevelWatch {
     if (plan !== undefined || placementEpoch !== this.#placementEpoch)
       this.#movedMs = cluster.scheduler.nowMs();
     this.#placementEpoch = placementEpoch;
-    const { result, startMs } = operation;
-    // Other owners may have met the level of an operation that overlaps a plan.
-    if (result instanceof KvError || startMs <= this.#movedMs) return;
+    const { result } = operation;
+    if (result instanceof KvError) return;
     for (const version of result) this.#checkStored(operation, placed, version);
   }
 
   #checkStored(operation: EndedOperation, { dataKey, sets }: Placed, version: Version): void {
-    const { world, dcs, isWrongDisk } = this.#parts;
+    const { world, findings, dcs, isWrongDisk } = this.#parts;
     const [owners = []] = sets;
     const diskOf = (name: string): MemoryDisk => world.cluster.machine(name).disk;
     const groups = groupsOf(operation.level, owners, dcOf(operation.client, dcs));
@@ -82,8 +84,14 @@ export class LevelWatch {
         (name) => isWrongDisk(diskOf(name)) || holds(diskOf(name), dataKey, version),
       );
       if (holders.length >= needed) continue;
+      // Other owners may have met the level of an operation that overlaps a plan.
+      const overlapsPlan = operation.startMs <= this.#movedMs;
       // The owners may have purged a record this old.
-      if (owners.some(({ name }) => version.ms <= watermarkOnDisk(diskOf(name), dataKey))) return;
+      const isOld = owners.some(({ name }) => version.ms <= watermarkOnDisk(diskOf(name), dataKey));
+      if (overlapsPlan || isOld) {
+        findings.excuse(overlapsPlan ? 'plan-overlap' : 'purged-record');
+        return;
+      }
       const count = `${holders.length} of ${names.join(', ')} have it, not ${needed}`;
       this.#report('level-not-met', operation, `returns ${formatVersion(version)}, but ${count}`);
     }

@@ -4,11 +4,12 @@ import { LIMITS } from '../../core/limits.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import type { EndedOperation } from '../data-centres/ended-operation.js';
 import { groupsOf, place } from '../data-centres/level-groups.js';
-import { endOf, machinesOf } from '../faults/fault-parts.js';
+import { destroysRecords, endOf, machinesOf } from '../faults/fault-parts.js';
 import type { Fault, ScheduledFault } from '../faults/fault.js';
 import { dcOf, isDc } from '../faults/machine-list.js';
 import { MachineClock } from '../machine-clock.js';
 import { newestViewOf } from '../newest-view.js';
+import type { Excuse } from './findings.js';
 import type { World } from './world.js';
 
 const SAMPLE_MS = 250;
@@ -16,6 +17,8 @@ const SAMPLE_MS = 250;
 const MOST = 0.75;
 /** A node needs this long to see free space again, or a replica that has long been away. */
 const NOTICE_MS = 5_000;
+/** Clients do not wait for replicas that have been away this long. */
+const LONG_OUTAGE_MS = 25_000;
 /** After a cut this long, nodes must dial each other and hear two heartbeats, which takes seconds. */
 const LONG_CUT_MS = 10_000;
 /** Nodes refuse to work with clocks that are twice this far apart. */
@@ -40,11 +43,18 @@ export interface Available {
 
 /** The true state of the machines at one time, whatever they think of each other. */
 interface Sample {
-  /** Undefined while no call has to succeed. */
   readonly view: ClusterView | undefined;
+  /** Why no call has to succeed, although its replicas may work. */
+  readonly excuse: Excuse | undefined;
   /** The nodes and clients that work. */
   readonly working: ReadonlySet<string>;
   readonly faults: readonly Fault[];
+}
+
+/** Receives each call that fails although a quorum was reachable. */
+interface Verdicts {
+  readonly report: (operation: EndedOperation, text: string) => void;
+  readonly excuse: (excuse: Excuse) => void;
 }
 
 /** Checks that a call fails only if no quorum was reachable for most of its time. */
@@ -57,6 +67,8 @@ export class AvailabilityWatch {
   readonly #samples: Sample[] = [];
   readonly #ended: EndedOperation[] = [];
   #startMs = 0;
+  /** When the first fault destroys records. */
+  #damagedMs = Infinity;
   #isStopped = false;
 
   constructor(world: World, dcs: number) {
@@ -68,6 +80,8 @@ export class AvailabilityWatch {
   /** Learns the faults, which are timed from now. */
   start(schedule: readonly ScheduledFault[]): void {
     this.#startMs = this.#world.cluster.scheduler.nowMs();
+    const damage = schedule.filter(destroysRecords).map(({ atMs }) => atMs);
+    this.#damagedMs = this.#startMs + Math.min(...damage);
     this.#sample(schedule);
   }
 
@@ -80,38 +94,49 @@ export class AvailabilityWatch {
   }
 
   /** Judges each operation by its whole timeout, so one that gave up early is found too. */
-  check(report: (operation: EndedOperation, text: string) => void): Available {
+  check({ report, excuse }: Verdicts): Available {
     const available = { operations: 0, duringCuts: 0 };
     for (const operation of this.#ended) {
       const { client, result, startMs } = operation;
       const samples = this.#between(startMs, startMs + LIMITS.clientTotalMs);
       if (samples.length * SAMPLE_MS < LIMITS.clientTotalMs) continue;
       if (!samples.every(({ working }) => working.has(client))) continue;
+      const error = result instanceof KvError && isClustersFault(result) ? result : undefined;
       const share = this.#reachableShare(operation, samples);
-      if (share < MOST) continue;
+      if (share < MOST) {
+        const general = error && this.#generalExcuse(operation, samples);
+        if (general !== undefined) excuse(general);
+        continue;
+      }
       available.operations += 1;
       if (samples[0]?.faults.some(cutsDataCentres) === true) available.duringCuts += 1;
-      if (!(result instanceof KvError) || this.#isExcused(operation, result)) continue;
+      if (error === undefined) continue;
+      const own = this.#excuseOf(operation, error);
       const time = `${Math.round(100 * share)} % of its time, from ${Math.round(startMs)} ms`;
-      report(
-        operation,
-        `fails although a quorum was reachable for ${time}: ${result.code}, ${result.message}`,
-      );
+      const text = `fails although a quorum was reachable for ${time}: ${error.code}, ${error.message}`;
+      if (own === undefined) report(operation, text);
+      else excuse(own);
     }
     return available;
   }
 
-  #isExcused(operation: EndedOperation, error: KvError): boolean {
-    if (error.code === 'KV_CANCELLED') return true;
-    // After an unanswered attempt, a refusal of the retry is reported as the cause of a timeout.
-    const isRetryRefused = error.cause instanceof KvError && isCallersFault(error.cause);
-    if (isCallersFault(error) || isRetryRefused) return true;
-    if (error.replicas.some(({ state }) => state === 'corrupt')) return true;
-    const before = this.#between(operation.startMs - LONG_CUT_MS, operation.startMs);
+  /** The excuse of the samples, if the call would have had to succeed without it. */
+  #generalExcuse(operation: EndedOperation, samples: readonly Sample[]): Excuse | undefined {
+    const reachable = samples.filter((sample) => this.#isReachable(operation, sample));
+    if (reachable.length < MOST * samples.length) return undefined;
+    return reachable.find(({ excuse }) => excuse !== undefined)?.excuse;
+  }
+
+  #excuseOf(operation: EndedOperation, error: KvError): Excuse | undefined {
+    const { startMs } = operation;
+    const isCorrupt = error.replicas.some(({ state }) => state === 'corrupt');
+    if (isCorrupt && this.#damagedMs <= startMs + LIMITS.clientTotalMs) return 'corrupt-record';
+    const before = this.#between(startMs - LONG_CUT_MS, startMs);
     const cutMs = SAMPLE_MS * before.filter(({ faults }) => faults.some(cutsLinks)).length;
-    if (cutMs >= LONG_CUT_MS && this.#reachableShare(operation, before) === 0) return true;
-    const longAgoMs = operation.startMs - NOTICE_MS;
-    return this.#reachableShare(operation, this.#between(longAgoMs - 25_000, longAgoMs)) === 0;
+    if (cutMs >= LONG_CUT_MS && this.#reachableShare(operation, before) === 0) return 'long-cut';
+    const outage = this.#between(startMs - NOTICE_MS - LONG_OUTAGE_MS, startMs - NOTICE_MS);
+    const isLong = outage.length * SAMPLE_MS >= LONG_OUTAGE_MS;
+    return isLong && this.#reachableShare(operation, outage) === 0 ? 'long-outage' : undefined;
   }
 
   #between(fromMs: number, toMs: number): readonly Sample[] {
@@ -122,7 +147,8 @@ export class AvailabilityWatch {
   #reachableShare(operation: EndedOperation, samples: readonly Sample[]): number {
     let isReachable = false;
     const reachable = samples.filter((sample, i) => {
-      if (sample !== samples[i - 1]) isReachable = this.#isReachable(operation, sample);
+      if (sample !== samples[i - 1])
+        isReachable = sample.excuse === undefined && this.#isReachable(operation, sample);
       return isReachable;
     });
     return reachable.length / samples.length;
@@ -133,7 +159,7 @@ export class AvailabilityWatch {
     const { client } = operation;
     const level = levelOf(operation);
     const placed = view && place(view, operation);
-    if (placed === undefined || faults.some(({ kind }) => kind === 'network')) return false;
+    if (placed === undefined) return false;
     const dc = dcOf(client, this.#dcs);
     const groups = placed.sets.flatMap((owners) =>
       groupsOf(level, owners, isLocal(level) ? dc : placed.home),
@@ -171,24 +197,37 @@ export class AvailabilityWatch {
       .filter((one) => !one.paused() && this.#isRight(one.clock))
       .map(({ name }) => name)
       .filter((name) => !impaired.includes(name));
-    // Nodes go by the median of their clocks, so several wrong ones can make a right one stop.
-    const isSkewed =
-      faults.some((fault) => fault.kind === 'clock-jump' && aftermathMs(fault) > 0) ||
-      cluster.machines().filter(({ clock }) => !this.#isRight(clock)).length > 1;
-    const view = isSkewed ? undefined : newestViewOf(cluster);
+    const excuse = this.#excuseDuring(faults);
+    const view = newestViewOf(cluster);
     const last = this.#samples.at(-1);
     const isSame =
       last !== undefined &&
       last.view === view &&
+      last.excuse === excuse &&
       areSame([...last.working], names) &&
       areSame(last.faults, faults);
-    this.#samples.push(isSame ? last : { view, working: new Set(names), faults });
+    this.#samples.push(isSame ? last : { view, excuse, working: new Set(names), faults });
     cluster.scheduler.after(SAMPLE_MS, () => this.#sample(schedule));
+  }
+
+  #excuseDuring(faults: readonly Fault[]): Excuse | undefined {
+    if (faults.some(({ kind }) => kind === 'network')) return 'network-fault';
+    // Nodes go by the median of their clocks, so several wrong ones can make a right one stop.
+    const isSkewed =
+      faults.some((fault) => fault.kind === 'clock-jump' && aftermathMs(fault) > 0) ||
+      this.#world.cluster.machines().filter(({ clock }) => !this.#isRight(clock)).length > 1;
+    return isSkewed ? 'wrong-clocks' : undefined;
   }
 
   #isRight(clock: MachineClock): boolean {
     return Math.abs(clock.wallMs() - this.#trueClock.wallMs()) < CLOCK_MS;
   }
+}
+
+function isClustersFault(error: KvError): boolean {
+  // After an unanswered attempt, a refusal of the retry is reported as the cause of a timeout.
+  const isRetryRefused = error.cause instanceof KvError && isCallersFault(error.cause);
+  return error.code !== 'KV_CANCELLED' && !isCallersFault(error) && !isRetryRefused;
 }
 
 /** Whether the key's state, the request or the caller's clock is at fault. */

@@ -3,11 +3,25 @@ import type { RuleName, Violation } from '../workload/history.js';
 /** Violations kept per rule. Later ones usually repeat the first. */
 const PER_RULE = 5;
 
-/** Collects rule violations. */
+/** A known limit of kv, for which a rule lets pass what would otherwise violate it. */
+export type Excuse =
+  | 'network-fault'
+  | 'wrong-clocks'
+  | 'corrupt-record'
+  | 'long-cut'
+  | 'long-outage'
+  | 'plan-overlap'
+  | 'purged-record';
+
+/** How often each excuse applied. */
+export type Excused = Readonly<Partial<Record<Excuse, number>>>;
+
+/** Collects rule violations, and counts the excuses, so that one that hides too much is noticed. */
 export class Findings {
   readonly #found: Violation[] = [];
   readonly #nowMs: () => number;
   readonly #counts = new Map<RuleName, number>();
+  readonly #excused = new Map<Excuse, number>();
 
   constructor(nowMs: () => number) {
     this.#nowMs = nowMs;
@@ -26,6 +40,14 @@ export class Findings {
     const count = this.#counts.get(violation.rule) ?? 0;
     this.#counts.set(violation.rule, count + 1);
     if (count < PER_RULE) this.#found.push(violation);
+  }
+
+  excuse(excuse: Excuse): void {
+    this.#excused.set(excuse, (this.#excused.get(excuse) ?? 0) + 1);
+  }
+
+  excused(): Excused {
+    return Object.fromEntries(this.#excused);
   }
 
   /** All violations by virtual time of detection. Investigate the first one first. */

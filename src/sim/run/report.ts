@@ -4,6 +4,7 @@ import type { Fault, ScheduledFault } from '../faults/fault.js';
 import type { Traffic } from '../network.js';
 import type { TrafficCounts } from '../traffic/traffic-counts.js';
 import type { HistoryOperation, Violation } from '../workload/history.js';
+import type { Excused } from './findings.js';
 import type { RingChanges } from './ring-operator.js';
 import type { TimelineEntry } from './timeline.js';
 import type { ViewBytes } from './view-reader.js';
@@ -50,6 +51,7 @@ export interface SimReport {
   };
   /** Coverage of `level-unavailable`. */
   readonly available: Available;
+  readonly excused: Excused;
   readonly trafficCounts: TrafficCounts;
   /** Absent without a change feed. */
   readonly feed?: FeedCounts | undefined;

@@ -446,6 +446,7 @@ class Simulation {
       epochs: this.#metadata.epochs(),
       linearized,
       available: this.#levels.checkAvailability(),
+      excused: this.#findings.excused(),
       trafficCounts: trafficCounts(history, this.#routers?.faults ?? 0),
       feed: this.#feed?.counts(),
       ringChanges: this.#ring.changes(),

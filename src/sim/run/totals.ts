@@ -11,6 +11,7 @@ type Summed = Pick<
   | 'restarts'
   | 'linearized'
   | 'available'
+  | 'excused'
   | 'trafficCounts'
   | 'feed'
   | 'ringChanges'
@@ -38,6 +39,7 @@ export const NO_TOTALS: Totals = {
   messages: 0,
   linearized: { keys: 0, operations: 0, undecided: 0 },
   available: { operations: 0, duringCuts: 0 },
+  excused: {},
   trafficCounts: { routerFaults: 0, mergedWrites: 0, cacheHits: 0 },
   ringChanges: {},
   forgotten: { rises: 0, purged: 0, dropped: 0, swept: 0, cleared: 0 },
@@ -58,6 +60,7 @@ export function withRun(totals: Totals, report: SimReport): Totals {
     messages: totals.messages + report.traffic.delivered,
     linearized: summed(totals.linearized, report.linearized),
     available: summed({ ...totals.available }, { ...report.available }),
+    excused: summed(totals.excused, report.excused),
     trafficCounts: summed({ ...totals.trafficCounts }, { ...report.trafficCounts }),
     ...(report.feed && {
       feed: summed({ ...report.feed }, { changes: 0, gaps: 0, ...totals.feed }),

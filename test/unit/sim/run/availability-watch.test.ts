@@ -1,0 +1,66 @@
+import { expect, it } from 'vitest';
+import { KvError } from '../../../../src/core/errors.js';
+import { parseScenario } from '../../../../src/sim/faults/scenario-file.js';
+import { AvailabilityWatch } from '../../../../src/sim/run/availability-watch.js';
+import { Supervisor } from '../../../../src/sim/run/supervisor.js';
+import { Timeline } from '../../../../src/sim/run/timeline.js';
+import { watchClocks } from '../../../../src/sim/workload/clock-watch.js';
+import { BootedCluster, withLittleUpkeep } from '../../../support/cluster/booted-cluster.js';
+
+const TIMEOUT = new KvError('KV_READ_TIMEOUT', 'no quorum replied');
+const CORRUPT = new KvError('KV_READ_TIMEOUT', 'no quorum replied', {
+  replicas: [{ node: 'n1', state: 'corrupt' }],
+});
+const CUT = 'partition n1 | n2 | n3';
+
+/** The faults, the second in which a quorum read fails, its error, and the verdict. */
+const CASES = [
+  ['', 20, TIMEOUT, 'violation'],
+  [`at 10s ${CUT} for 11s`, 20.5, TIMEOUT, 'long-cut'],
+  [`at 12s ${CUT} for 9s`, 20.5, TIMEOUT, 'violation'],
+  [`at 10s ${CUT} for 11s`, 21.5, TIMEOUT, 'violation'],
+  [`at 10s ${CUT} for 11s`, 15, TIMEOUT, 'not judged'],
+  ['at 10s partition n1 | n2,n3 for 11s', 20.5, TIMEOUT, 'violation'],
+  ['at 10s hang-disk n1,n2 for 11s', 20.5, TIMEOUT, 'violation'],
+  ['at 1s hang-disk n1,n2 for 26s', 31.5, TIMEOUT, 'long-outage'],
+  ['at 1s hang-disk n1,n2 for 26s', 32.5, TIMEOUT, 'violation'],
+  ['at 3s hang-disk n1,n2 for 24s', 31.5, TIMEOUT, 'violation'],
+  ['at 0s hang-disk n1,n2 for 2s', 4, TIMEOUT, 'violation'],
+  ['at 10s network loss 5% for 10s', 15, TIMEOUT, 'network-fault'],
+  ['at 10s network loss 5% for 10s', 21, TIMEOUT, 'violation'],
+  [`at 10s network loss 5% for 10s\nat 10s ${CUT} for 10s`, 15, TIMEOUT, 'not judged'],
+  ['at 1s clock of n1 +1h', 15, TIMEOUT, 'wrong-clocks'],
+  ['at 1s clock of n1 +1h', 22, TIMEOUT, 'violation'],
+  ['at 10s rot n1', 20, CORRUPT, 'corrupt-record'],
+  ['at 30s rot n1', 20, CORRUPT, 'violation'],
+] as const;
+
+// The watches only read these faults from their schedules, so one healthy cluster serves them all.
+it('excuses a failed call only within the bounds of each excuse', async () => {
+  const cluster = await BootedCluster.of(3, 1, withLittleUpkeep);
+  const { scheduler } = cluster;
+  const clients = new Map([['c1', cluster.client('c1').process]]);
+  const world = {
+    cluster,
+    clients,
+    supervisor: new Supervisor(cluster),
+    clocks: watchClocks(cluster, clients),
+    timeline: new Timeline(() => scheduler.nowMs()),
+  };
+  const read = { client: 'c1', kind: 'get', namespace: 'default', key: 'k', level: 'quorum' };
+  const watches = CASES.map(([lines, second, result]) => {
+    const watch = new AvailabilityWatch(world, 1);
+    watch.start(parseScenario(`nodes 3\n${lines}`).faults);
+    watch.ended({ ...read, startMs: scheduler.nowMs() + second * 1000, result });
+    return watch;
+  });
+  await scheduler.advance(40_000);
+  for (const [at, [lines, second, , wanted]] of CASES.entries()) {
+    let verdict = 'not judged';
+    watches[at]?.check({
+      report: () => (verdict = 'violation'),
+      excuse: (excuse) => (verdict = excuse),
+    });
+    expect.soft(verdict, `second ${second} of "${lines}"`).toBe(wanted);
+  }
+});
