@@ -146,8 +146,10 @@ export class FeedStream {
     this.#sendProbe(scope());
     const bounds = { prefix, tag: NO_BYTES, from: NO_BYTES, to: NO_BYTES, cursor, fromToken };
     const level = namespace.mode === 'serial' ? '' : coveringLevel(namespace);
+    // Only a read makes an expiry last. A value that a scan skips returns if the clocks go back.
+    const listing = { keysOnly: true, listsExpired: true, ...bounds };
     const page = await scans.page(
-      { namespace: namespace.name, level, keysOnly: true, pageSize: 4 * this.#waveKeys, ...bounds },
+      { namespace: namespace.name, level, pageSize: 4 * this.#waveKeys, ...listing },
       (deadlineMs - clock.monotonicMs()) / 2,
     );
     this.#sources.review(scope());

@@ -40,8 +40,14 @@ export interface ScanCoordinatorParts extends PageGatherParts, RequestValidatorP
   readonly stopping: AbortSignal;
 }
 
+interface PageRequest extends ScanRequest {
+  /** Also lists the values that have expired but are not swept yet. */
+  readonly listsExpired?: boolean;
+}
+
 /** A validated request. */
 interface AdmittedScan extends Pick<ScanRequest, 'level' | 'keysOnly'> {
+  readonly listsExpired: boolean;
   readonly clusterId: string;
   readonly namespace: Namespace;
   readonly filter: ScanFilter;
@@ -89,7 +95,7 @@ export class ScanCoordinator {
   }
 
   /** Returns the page at the request's cursor. @throws KvError */
-  async page(request: ScanRequest, remainingMs: number): Promise<ScanResult> {
+  async page(request: PageRequest, remainingMs: number): Promise<ScanResult> {
     const { clock, background, stopping, context } = this.#parts;
     const startMs = clock.monotonicMs();
     try {
@@ -125,9 +131,9 @@ export class ScanCoordinator {
     }
   }
 
-  #admit(request: ScanRequest): AdmittedScan {
+  #admit(request: PageRequest): AdmittedScan {
     const { context, readiness } = this.#parts;
-    const { level, keysOnly, pageSize } = request;
+    const { level, keysOnly, pageSize, listsExpired = false } = request;
     const plans = context.plans();
     if (plans === undefined) throw notJoined();
     const { clusterId, settings } = plans.view.metadata;
@@ -169,6 +175,7 @@ export class ScanCoordinator {
       namespace,
       level,
       keysOnly,
+      listsExpired,
       filter,
       cursor,
       range,
@@ -201,7 +208,7 @@ export class ScanCoordinator {
       const gathered = await gather.run();
       const { expiry, hlc } = this.#parts.context;
       const filled = fill(scan, gathered, {
-        nowMs: this.#expiryTimeOf(gathered, gather.isAlone()),
+        nowMs: scan.listsExpired ? 0 : this.#expiryTimeOf(gathered, gather.isAlone()),
         // In serial mode, a reported expiry has a tombstone.
         formerMs: scan.namespace.mode === 'serial' ? 0 : expiry.formerMs(),
         leadMs: hlc.leadMs(),

@@ -41,6 +41,22 @@ describe.each(['lww', 'serial', 'siblings'] as const)(
       }
     });
 
+    it('leaves an expired value out of a snapshot for good, even if the clocks then go back', async () => {
+      const cluster = await FeedCluster.withFeed(3, { mode });
+      const stepClocks = async (byMs: number): Promise<void> => {
+        for (const { clock } of cluster.machines()) clock.jump(byMs);
+        await cluster.scheduler.advance(20_000);
+      };
+      await stepClocks(3_600_000);
+      await cluster.run(cluster.kv.put('k', 'v', { ttlMs: 1_000, ...SHOP }));
+      await cluster.scheduler.advance(2_000);
+      const { changes } = await cluster.read({ snapshot: true });
+      // A serial read writes a tombstone, which the feed then delivers.
+      expect(changes.filter(({ deleted }) => !deleted)).toEqual([]);
+      await stepClocks(-3_600_000);
+      expect((await cluster.run(cluster.kv.get('k', SHOP))).found).toBe(false);
+    });
+
     it('sends all keys first with a snapshot, and then what changed since it began', async () => {
       const cluster = await FeedCluster.withFeed(3, { mode });
       const old = await cluster.write('old', 100);
