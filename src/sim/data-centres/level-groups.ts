@@ -58,7 +58,10 @@ export interface Placed {
   readonly sets: readonly (readonly Owner[])[];
 }
 
-export function place(view: ClusterView, operation: EndedOperation): Placed | undefined {
+export function place(
+  view: ClusterView,
+  operation: Pick<EndedOperation, 'namespace' | 'key'>,
+): Placed | undefined {
   const namespace = view.metadata.namespaces.find(({ name }) => name === operation.namespace);
   if (namespace === undefined) return undefined;
   const key = utf8Encode(operation.key);

@@ -1,12 +1,13 @@
 import type { KvClient } from '../../client/client.js';
 import type { Change, ChangesOptions } from '../../client/feed.js';
 import { expected, type KvError } from '../../core/errors.js';
-import { expiredFormerly } from '../../core/version/expiry.js';
+import { LIMITS } from '../../core/limits.js';
 import { compareVersions, formatVersion, type Version } from '../../core/version/version.js';
 import { pause } from '../../env/pause.js';
 import type { Random } from '../../env/random.js';
 import type { Findings } from '../run/findings.js';
 import type { SimProcess } from '../sim-process.js';
+import type { ClockWatch } from '../workload/clock-watch.js';
 import { lifeAfter, type CursorLife } from './gap-causes.js';
 
 export interface ConsumerParts {
@@ -14,6 +15,7 @@ export interface ConsumerParts {
   readonly process: SimProcess;
   readonly random: Random;
   readonly findings: Findings;
+  readonly clocks: ClockWatch;
   readonly options: Pick<ChangesOptions, 'namespace' | 'worker'>;
   /** The scheduler's time, which no fault changes. */
   readonly nowMs: () => number;
@@ -71,7 +73,7 @@ export class FeedConsumer {
   async #read(how: ChangesOptions, untilMs: number): Promise<KvError | undefined> {
     const { client, process, options, nowMs, onGap } = this.#parts;
     const feed = client.changes({ cursor: this.#cursor, snapshot: true, ...options, ...how });
-    const stream = new StreamOrder();
+    const stream = new StreamOrder(this.#parts);
     const visitMs = nowMs();
     try {
       for await (const page of feed.pages()) {
@@ -106,16 +108,16 @@ export class FeedConsumer {
   }
 }
 
-/** Such a value's TTL counts from the corrected clocks, but its version follows the former ones. */
-function isAfterSetBack({ expiresAtMs }: Change, version: Version): boolean {
-  return expiresAtMs !== undefined && !expiredFormerly(version, expiresAtMs, Infinity);
-}
-
 /** What one stream has delivered of each key. */
 class StreamOrder {
   readonly #last = new Map<string, Change>();
   /** The siblings that a later change no longer had. */
   readonly #replaced = new Set<string>();
+  readonly #parts: Pick<ConsumerParts, 'clocks' | 'findings'>;
+
+  constructor(parts: Pick<ConsumerParts, 'clocks' | 'findings'>) {
+    this.#parts = parts;
+  }
 
   /** Returns how the change goes back, if it does. */
   add(key: string, change: Change): string | undefined {
@@ -137,9 +139,18 @@ class StreamOrder {
     const isRevived =
       order === 0 && last.deleted && !deleted && last.expiresAtMs === change.expiresAtMs;
     // As for a read: a clock that has not been set back yet may find a later value expired.
-    if (isRevived && isAfterSetBack(change, version)) return undefined;
+    if (isRevived && this.#isAfterSetBack(change, version)) {
+      this.#parts.findings.excuse('early-expiry');
+      return undefined;
+    }
     return order < 0 || isRevived
       ? `at ${formatVersion(version)} after ${formatVersion(last.version)}`
       : undefined;
+  }
+
+  /** Such a value's TTL counts from the corrected clocks, but its version follows the former ones. */
+  #isAfterSetBack({ expiresAtMs = Infinity }: Change, version: Version): boolean {
+    const formerMs = this.#parts.clocks.steppedBackFromMs();
+    return expiresAtMs <= formerMs && expiresAtMs + LIMITS.hlcReserveMs < version.ms;
   }
 }

@@ -2,16 +2,15 @@ import type { KvClient } from '../../client/client.js';
 import type { Change } from '../../client/feed.js';
 import type { ScanEntry } from '../../client/scan-entry.js';
 import { expected, KvError } from '../../core/errors.js';
-import { expiredFormerly } from '../../core/version/expiry.js';
 import { formatVersion } from '../../core/version/version.js';
 import type { Random } from '../../env/random.js';
 import { crc32c } from '../../stdx/crc32c.js';
 import { newestViewOf } from '../newest-view.js';
 import type { Findings } from '../run/findings.js';
-import { formerExpiryOnDisk } from '../run/watermark-on-disk.js';
 import type { World } from '../run/world.js';
 import { FeedConsumer } from './feed-consumer.js';
 import { GapCauses } from './gap-causes.js';
+import { isLateExpiry, type Expiring } from './late-expiry.js';
 
 interface FeedWatchParts {
   readonly world: World;
@@ -44,6 +43,8 @@ export class FeedWatch {
   readonly #copies: (readonly FeedConsumer[])[] = [];
   readonly #running: Promise<void>[] = [];
   readonly #isShort: boolean;
+  /** The differences that were excused, by key and copy. */
+  readonly #excused = new Set<string>();
   #gaps = 0;
 
   constructor(parts: FeedWatchParts) {
@@ -98,6 +99,7 @@ export class FeedWatch {
       else lasting = new Map([...found].filter(([where]) => lasting?.has(where) ?? true));
     }
     if (lasting === undefined) findings.add('feed-differs', `the feed never caught up: ${failure}`);
+    this.#excused.forEach(() => findings.excuse('late-expiry'));
     for (const [where, how] of lasting ?? [])
       findings.add('feed-differs', `${where} ${how}`, { key: where.split(' ')[0] });
   }
@@ -120,18 +122,17 @@ export class FeedWatch {
     } catch (thrown) {
       return expected(thrown);
     }
-    const formerMs = Math.max(
-      ...world.cluster.machines().map(({ disk }) => formerExpiryOnDisk(disk)),
-    );
     const differences = new Map<string, string>();
     for (const consumers of this.#copies) {
       const copy = new Map(consumers.flatMap((one) => [...one.copy]));
       for (const key of new Set([...stored.keys(), ...copy.keys()])) {
         const [own, wanted] = [stateOf(copy.get(key)), stored.get(key) ?? stateOf(undefined)];
         const where = `${key} in the copy of ${consumers.map(({ name }) => name).join(' and ')}`;
-        // What expired just before the clocks were set back is swept only when they get there again.
-        if (mode !== 'serial' && stateOf(copy.get(key), formerMs) === wanted) continue;
-        if (own !== wanted) differences.set(where, `is ${own}, but a scan finds it ${wanted}`);
+        if (own === wanted) continue;
+        const isLate = (value: Expiring): boolean =>
+          mode !== 'serial' && isLateExpiry(world, { namespace, key }, value);
+        if (stateOf(copy.get(key), isLate) === wanted) this.#excused.add(where);
+        else differences.set(where, `is ${own}, but a scan finds it ${wanted}`);
       }
     }
     return differences;
@@ -146,6 +147,7 @@ export class FeedWatch {
       ...world.cluster.client(`f${number}`),
       random,
       findings,
+      clocks: world.clocks,
       options: { namespace, worker },
       nowMs: () => world.cluster.scheduler.nowMs(),
       onGap: (error, life) => {
@@ -157,11 +159,14 @@ export class FeedWatch {
   }
 }
 
-function stateOf(one: Change | ScanEntry | undefined, formerMs = 0): string {
+function stateOf(
+  one: Change | ScanEntry | undefined,
+  leavesOut?: (value: Expiring) => boolean,
+): string {
   if (one?.value === undefined || one.version === undefined) return 'absent';
   const only = { value: one.value, version: one.version, expiresAtMs: one.expiresAtMs };
   const states = (one.siblings ?? [only])
-    .filter(({ version, expiresAtMs }) => !expiredFormerly(version, expiresAtMs, formerMs))
+    .filter((value) => leavesOut?.(value) !== true)
     .map(({ value, version }) => `at ${formatVersion(version)} (${crc32c(value)})`);
   return states.join(' and ') || 'absent';
 }

@@ -11,7 +11,9 @@ export type Excuse =
   | 'long-cut'
   | 'long-outage'
   | 'plan-overlap'
-  | 'purged-record';
+  | 'purged-record'
+  | 'late-expiry'
+  | 'early-expiry';
 
 /** How often each excuse applied. */
 export type Excused = Readonly<Partial<Record<Excuse, number>>>;

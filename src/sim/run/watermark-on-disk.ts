@@ -2,13 +2,7 @@ import { SlotMap } from '../../core/repair/slot-map.js';
 import { slotOf } from '../../core/ring/token.js';
 import { decodeDataKey } from '../../core/version/data-key.js';
 import { getOrAdd } from '../../stdx/maps.js';
-import {
-  FORMER_EXPIRED_KEY,
-  SHARD_FOLDER,
-  unsealRuns,
-  unsealU48,
-  watermarkKey,
-} from '../../store/api/format.js';
+import { SHARD_FOLDER, unsealRuns, watermarkKey } from '../../store/api/format.js';
 import type { MemoryDisk } from '../memory-disk.js';
 
 /**
@@ -31,10 +25,4 @@ export function watermarkOnDisk(disk: MemoryDisk, dataKey: Uint8Array): number {
   const { namespace, token } = decodeDataKey(dataKey);
   const key = watermarkKey(namespace);
   return watermarksIn(key, disk.valueOf(SHARD_FOLDER, key)).at(slotOf(token));
-}
-
-/** The expiry watermark from before the clocks were set back, or 0 if there is none. */
-export function formerExpiryOnDisk(disk: MemoryDisk): number {
-  const sealed = disk.valueOf(SHARD_FOLDER, FORMER_EXPIRED_KEY);
-  return (sealed && unsealU48(FORMER_EXPIRED_KEY, sealed)) ?? 0;
 }

@@ -60,6 +60,8 @@ export class ClockWatch {
   #setBackMs = 0;
   #expiryMs = 0;
   #lowestMs = 0;
+  #readings: readonly number[] = [];
+  #steppedBackFromMs = 0;
 
   constructor(clocks: WatchedClocks) {
     this.#clocks = clocks;
@@ -68,9 +70,11 @@ export class ClockWatch {
   /** Samples all clocks. Call this before and after stepping one. */
   sample(): void {
     const clocks = Float64Array.from(this.#clocks.all()).sort();
-    const nodes = Float64Array.from(this.#clocks.nodes()).sort();
+    const readings = this.#clocks.nodes();
+    const nodes = Float64Array.from(readings).sort();
     const monoMs = this.#clocks.monotonicMs();
     this.#notePeaks();
+    this.#noteSteps(readings);
     const middleMs = Math.max(clocks[clocks.length >> 1] ?? 0, nodes[nodes.length >> 1] ?? 0);
     const followedMs = clocks.findLast((wallMs) => wallMs - middleMs <= FOLLOWED_MS) ?? 0;
     this.#highestMs = this.#versionTime.advance(
@@ -99,6 +103,18 @@ export class ClockWatch {
     const [times, monoMs] = [this.#clocks.nodes(), this.#clocks.monotonicMs()];
     for (const [i, host] of (this.#clocks.hosts?.() ?? []).entries())
       this.#peaks.set(host, Math.max(this.#peaks.get(host) ?? 0, times[i]! - monoMs));
+  }
+
+  #noteSteps(readings: readonly number[]): void {
+    for (const [i, beforeMs] of this.#readings.entries())
+      if (beforeMs - (readings[i] ?? beforeMs) > SET_BACK_MS)
+        this.#steppedBackFromMs = Math.max(this.#steppedBackFromMs, beforeMs);
+    this.#readings = readings;
+  }
+
+  /** The latest time from which a node's clock was set back by a large step, or 0. */
+  steppedBackFromMs(): number {
+    return this.#steppedBackFromMs;
   }
 
   wereSetBack(): boolean {

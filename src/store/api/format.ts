@@ -62,7 +62,6 @@ export {
   REPAIR_TIMES,
   repairJobKey,
   repairTimesKey,
-  FORMER_EXPIRED_KEY,
   seal,
   sealU48,
   unseal,

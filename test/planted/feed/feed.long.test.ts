@@ -1,6 +1,7 @@
 import { describe, it } from 'vitest';
 import { NoteReplica } from '../../../src/node/feed/note-replica.js';
 import { RecentKeys } from '../../../src/node/feed/recent-keys.js';
+import { parseScenario } from '../../../src/sim/faults/scenario-file.js';
 import { NoteLog } from '../../../src/store/feed/note-log.js';
 import { expectCaught, inMethod } from '../../support/sim/find-violation.js';
 
@@ -24,6 +25,25 @@ describe('the simulator catches a change feed', () => {
         },
     );
     await expectCaught({ plant, rule: 'feed-differs', ...RUN });
+  });
+
+  it('that notes no expiries, although the clocks are later set back', async () => {
+    const plant = inMethod(
+      NoteLog.prototype,
+      'derive',
+      (right) =>
+        function (this: NoteLog, changes) {
+          return right.call(
+            this,
+            changes.filter(
+              ({ after }) => after?.tombstone !== true || after.expiresAtMs === undefined,
+            ),
+          );
+        },
+    );
+    // The run ends with the step back, so that no later expiry gives the bug away.
+    const scenario = parseScenario('nodes 3\nminutes 0.5\nat 25s clock of nodes +1h');
+    await expectCaught({ plant, rule: 'feed-differs', feed: true, seeds: 3, ...scenario });
   });
 
   it('that hides a gap, and goes on from now', async () => {
