@@ -73,6 +73,8 @@ interface Run {
   /** The last reply of each replica. Omits replicas that failed, never replied or were ignored. */
   readonly replies: ReadonlyMap<number, { digest: RecordDigest | undefined; full: boolean }>;
   readonly lost: ReadonlySet<number>;
+  /** Whether a replica became late after its reply, when another's reply was already ignored. */
+  readonly isLateTwice: boolean;
 }
 
 /** Runs a scene to completion and tracks the replies independently of the state machine. */
@@ -85,6 +87,7 @@ function play(scenario: Case): Run {
   const hasReplied = new Set<number>();
   /** Replicas that returned a digest and were then marked late on a follow-up request. */
   const lateWithRecord = new Set<number>();
+  let isLateTwice = false;
   for (let turn = 0; turn < 200; turn++) {
     const { pick, silence } = scenario.choices[turn] ?? { pick: 0, silence: false };
     const step = machine.next();
@@ -103,12 +106,14 @@ function play(scenario: Case): Run {
       replies.has(replica) && !lateWithRecord.has(replica);
     if (isMet(scenario.requirement, isPrompt))
       for (const late of lateWithRecord) replies.delete(late);
-    if (step.kind !== 'wait') return { end: step, sent, replies, lost };
+    if (step.kind !== 'wait') return { end: step, sent, replies, lost, isLateTwice };
     if (silence) {
       // Replicas become late together or one at a time.
       for (const { replica } of pick % 2 === 0 ? open : open.slice(0, 1)) {
         machine.markLate(replica);
-        if (replies.has(replica)) lateWithRecord.add(replica);
+        if (!replies.has(replica)) continue;
+        isLateTwice ||= [...lateWithRecord].some((late) => !replies.has(late));
+        lateWithRecord.add(replica);
       }
       continue;
     }
@@ -174,6 +179,38 @@ function check(scenario: Case, run: Run): void {
 }
 
 describe('a read quorum', () => {
+  it('keeps ignoring a late replica when a second one becomes late', () => {
+    const holding = (ms?: number): Script => {
+      const version = { ms: ms ?? 0, logical: 0, writerHi: 0, writerLo: 1 };
+      const digest = {
+        version,
+        checksum: 0,
+        tombstone: false,
+        expiresAtMs: undefined,
+        sizeBytes: 1,
+      };
+      const held = ms === undefined ? undefined : digest;
+      return { first: held, later: held, losesFirst: false, losesLater: false };
+    };
+    const scenario: Case = {
+      replicas: 5,
+      requirement: {
+        level: 'quorum',
+        groups: [{ dc: undefined, needed: 2, members: [0, 1, 2, 3, 4] }],
+      },
+      order: [1, 0, 2, 4],
+      wantsRecord: false,
+      scripts: [holding(), { ...holding(), losesFirst: true }, holding(2), holding(), holding(1)],
+      choices: Array.from({ length: 13 }, (_, turn) => ({
+        pick: 0,
+        silence: [3, 5, 9, 12].includes(turn),
+      })),
+    };
+    const run = play(scenario);
+    expect(run.isLateTwice).toBe(true);
+    check(scenario, run);
+  });
+
   it('reaches the correct result under any schedule of replies, failures and delays', () => {
     const ends = new Set<string>();
     fc.assert(
@@ -182,8 +219,7 @@ describe('a read quorum', () => {
         ends.add(run.end.kind);
         check(scenario, run);
       }),
-      // With this seed, a second replica becomes late after the first was ignored.
-      { numRuns: 5000, seed: 288053899 },
+      { numRuns: 5000 },
     );
     // Check that the scenes covered every result.
     expect([...ends].sort()).toEqual(['agreed', 'differ', 'impossible']);

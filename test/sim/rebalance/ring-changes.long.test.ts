@@ -2,22 +2,22 @@ import { describe, expect, it } from 'vitest';
 import { brokenRules, runSeed } from '../../support/sim/run-seed.js';
 
 describe('two virtual minutes of heavy faults while nodes join and leave', () => {
-  let moved = 0;
-
-  // Seed 4 begins by forgetting two nodes.
-  it.each([1, 2, 4])('break no rule with seed %i', async (seed) => {
-    const report = await runSeed(seed, { ringChanges: true });
-    expect(brokenRules(report)).toEqual([]);
-    moved += report.ringChanges['commit'] ?? 0;
+  it('break no rule, also where they begin by forgetting two nodes', async () => {
+    let commits = 0;
+    let forgotten = 0;
+    for (const seed of [1, 2, 4]) {
+      const report = await runSeed(seed, { ringChanges: true });
+      expect(brokenRules(report)).toEqual([]);
+      commits += report.ringChanges['commit'] ?? 0;
+      forgotten += report.ringChanges['forget'] ?? 0;
+    }
+    expect(commits).toBeGreaterThan(0);
+    expect(forgotten).toBeGreaterThan(0);
   });
 
   it('break no rule while a dead machine heals', async () => {
     const report = await runSeed(1, { ringChanges: true, heal: true });
     expect(brokenRules(report)).toEqual([]);
     expect(report.ringChanges['healed']).toBe(1);
-  });
-
-  it('commit at least one plan', () => {
-    expect(moved).toBeGreaterThan(0);
   });
 });

@@ -2,10 +2,8 @@ import { expect, it } from 'vitest';
 import { KvError } from '../../../../src/core/errors.js';
 import { parseScenario } from '../../../../src/sim/faults/scenario-file.js';
 import { AvailabilityWatch } from '../../../../src/sim/run/availability-watch.js';
-import { Supervisor } from '../../../../src/sim/run/supervisor.js';
-import { Timeline } from '../../../../src/sim/run/timeline.js';
-import { watchClocks } from '../../../../src/sim/workload/clock-watch.js';
 import { BootedCluster, withLittleUpkeep } from '../../../support/cluster/booted-cluster.js';
+import { worldOf } from '../../../support/sim/world-of.js';
 
 const TIMEOUT = new KvError('KV_READ_TIMEOUT', 'no quorum replied');
 const CORRUPT = new KvError('KV_READ_TIMEOUT', 'no quorum replied', {
@@ -39,14 +37,7 @@ const CASES = [
 it('excuses a failed call only within the bounds of each excuse', async () => {
   const cluster = await BootedCluster.of(3, 1, withLittleUpkeep);
   const { scheduler } = cluster;
-  const clients = new Map([['c1', cluster.client('c1').process]]);
-  const world = {
-    cluster,
-    clients,
-    supervisor: new Supervisor(cluster),
-    clocks: watchClocks(cluster, clients),
-    timeline: new Timeline(() => scheduler.nowMs()),
-  };
+  const world = worldOf(cluster, ['c1']);
   const read = { client: 'c1', kind: 'get', namespace: 'default', key: 'k', level: 'quorum' };
   const watches = CASES.map(([lines, second, result]) => {
     const watch = new AvailabilityWatch(world, 1);
