@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { startNode, type RealNode } from '../../support/processes/real-node.js';
@@ -9,6 +9,7 @@ import { openTunnel } from './hidden-cluster.js';
 
 const PASSWORD = 'PLANTED horse battery';
 const stage = new Stage();
+const history = join(stage.dir, 'kv/history');
 const certs = join(stage.dir, '.config/kv/certs/prod');
 const nodes: RealNode[] = [];
 
@@ -36,22 +37,48 @@ async function bundle(flags: string): Promise<CommandEnd & { names: string; text
   return { ...end, names: tar('-tzf'), text: tar('-xOzf') };
 }
 
+async function start(number: number, how: readonly string[]): Promise<void> {
+  const name = `n${number + 1}`;
+  nodes[number] = await startNode(stage, name, [...how, '--tls-dir', join(certs, 'nodes', name)]);
+}
+
+async function untilHealthy(): Promise<void> {
+  expect((await kv(`status --until healthy --nodes 3 ${at()}`)).code).toBe(0);
+}
+
+/** Kills n1 until the end of the test. */
+async function killFirst(): Promise<void> {
+  await nodes[0]!.process.kill();
+  onTestFinished(async () => {
+    await start(0, ['--join', nodes[2]!.ready.listen]);
+    await untilHealthy();
+  });
+}
+
 beforeAll(async () => {
   await kv('cert init --name prod');
-  for (const name of ['n1', 'n2', 'n3']) {
-    await kv(`cert node ${name} 127.0.0.1`);
-    const how = nodes[0] === undefined ? ['--init'] : ['--join', nodes[0].ready.listen];
-    nodes.push(await startNode(stage, name, [...how, '--tls-dir', join(certs, 'nodes', name)]));
+  for (const number of [0, 1, 2]) {
+    await kv(`cert node n${number + 1} 127.0.0.1`);
+    await start(number, nodes[0] === undefined ? ['--init'] : ['--join', nodes[0].ready.listen]);
   }
-  expect((await kv(`status --until healthy --nodes 3 ${at()}`)).code).toBe(0);
+  await untilHealthy();
+  const password = join(stage.dir, 'password');
+  writeFileSync(password, PASSWORD, { mode: 0o600 });
+  const lines = [
+    'namespace create shop',
+    'put "a b" é -n shop',
+    `user create app --role admin --new-password-file ${password}`,
+  ];
+  const { code, stderr } = await kv(`shell ${at()}`, lines.join('\n'));
+  expect(code, stderr).toBe(0);
 }, 180_000);
 
 afterAll(() => stage.clear());
 
 it('a script keeps its namespace and level, and stops at the first failure', async () => {
   const lines = [
-    'namespace create shop',
-    'use shop',
+    'namespace create books',
+    'use books',
     'CONSISTENCY LOCAL_QUORUM',
     'put "a b" é',
     'kv get a\\ b',
@@ -60,7 +87,7 @@ it('a script keeps its namespace and level, and stops at the first failure', asy
     'version',
   ];
   const end = await kv(`shell ${at()}`, `\uFEFF${lines.join('\r\n')}`);
-  expect(end.stdout, end.stderr).toMatch(/\né\nprod\/shop local-quorum\n$/);
+  expect(end.stdout, end.stderr).toMatch(/\né\nprod\/books local-quorum\n$/);
   expect([end.code, end.stderr]).toEqual([3, expect.stringContaining('line 7 of standard input')]);
 });
 
@@ -96,22 +123,23 @@ it('no command takes the rest of a script for its data or its confirmation', asy
 });
 
 it('commands prompt and stop inside the shell, and the history holds no answers', async () => {
+  rmSync(history, { force: true });
   const type = openShell();
   await type('', /prod\/default quorum>/);
-  await type('user create app --role admin\r', /New password for app:/);
+  await type('user create ana --role admin\r', /New password for ana:/);
   await type(`${PASSWORD}\r`, /Repeat it:/);
   await type(`${PASSWORD}\r`, /quorum>/);
   await type('namespace drop shop\r', /type\s+shop:/);
   await type('\x03', /nothing was done\n.*quorum>/);
-  await type('events -f\r', /events -f[^]*user\s+app\s+is\s+created[^]*/);
+  await type('events -f\r', /events -f[^]*user\s+ana\s+is\s+created[^]*/);
   await type('\x03', /quorum>/);
   await type('use sh', /use sh/);
   await type('\t', /use shop/);
   await type('\rconsistency ONE\rdelete', /shop one> delete/);
   await type('\x03', /one>/);
   expect(await type('\x04', /exit=0[^]*END/)).not.toContain('PLANTED');
-  expect(readFileSync(join(stage.dir, 'kv/history'), 'utf8')).toBe(
-    'user create app --role admin\nnamespace drop shop\nevents -f\nuse shop \nconsistency ONE\n',
+  expect(readFileSync(history, 'utf8')).toBe(
+    'user create ana --role admin\nnamespace drop shop\nevents -f\nuse shop \nconsistency ONE\n',
   );
 });
 
@@ -156,12 +184,15 @@ it('the shell asks for its password once, and outlives its node', async () => {
   const type = openShell('--user app -n shop');
   await type('', /Password for app:/);
   await type(`${PASSWORD}\r`, /shop quorum>/);
-  await nodes[0]!.process.kill();
+  await killFirst();
   await type('get "a b"\r', /now connected to n[23]\né\n.*quorum>/);
 });
 
 it('a bundle needs no quorum, and names the dead and hung nodes', async () => {
+  await killFirst();
   nodes[1]!.process.signal('SIGSTOP');
+  // These hooks run in reverse order, so n2 continues before n1 starts.
+  onTestFinished(() => nodes[1]!.process.signal('SIGCONT'));
   const { names, stdout, stderr } = await bundle(at(2));
   expect(stdout).toContain('from 1 of 3 nodes');
   expect(stderr.match(/(?<=warning: )n\d/g)?.sort()).toEqual(['n1', 'n2']);

@@ -85,14 +85,20 @@ describe('the Redis port of a secure node', () => {
     );
   });
 
-  it('audits logins, refusals, writes and the new namespace', async () => {
+  it('audits logins, refusals, writes and a new namespace', async () => {
+    for (const [tls, steps] of [
+      [{ ca: admin.ca }, ['AUTH app wrong', `AUTH app ${PASSWORD}`, 'SET audited 1']],
+      [{ ca: admin.ca }, [`AUTH ${PASSWORD}`, 'SET audited 2']],
+      [admin, ['SELECT 2', 'SET audited 3']],
+    ] as const)
+      await (await open(tls)).pipeline(steps);
     const records = [...(await audited('--since 1h')), ...(await audited('--since 1h --data'))];
     expect(records).toEqual(
       expect.arrayContaining(
         [
           { user: 'app', action: 'login', outcome: 'refused' },
           { user: 'default', action: 'data.put', outcome: 'refused' },
-          { user: 'admin', action: 'namespace.create', target: 'redis-1', outcome: 'ok' },
+          { user: 'admin', action: 'namespace.create', target: 'redis-2', outcome: 'ok' },
           { user: 'app', action: 'data.put', target: 'redis', outcome: 'ok' },
         ].map((fields): unknown => expect.objectContaining(fields)),
       ),
@@ -100,9 +106,10 @@ describe('the Redis port of a secure node', () => {
   });
 
   it('closes the connections of a user who is disabled', async () => {
+    await kv('user create former --role reader --new-password-file password');
     const client = await open({ ca: admin.ca });
-    await client.call(`AUTH app ${PASSWORD}`);
-    await kv('user disable app');
+    expect(await client.call(`AUTH former ${PASSWORD}`)).toBe('+OK');
+    await kv('user disable former');
     expect(await client.take()).toEqual([]);
   });
 });
