@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { FAST_GOSSIP, spawnNode, startNode, whenReady } from '../../support/processes/real-node.js';
 import { Stage } from '../../support/processes/stage.js';
+import { ownHost } from '../../support/processes/unused-address.js';
 
 const stage = new Stage();
 const tls = (name: string): string[] => [
@@ -20,8 +21,10 @@ async function kv(line: string, exit = 0): Promise<string> {
 
 it('replaces the first node twice, with its name, address and certificate', async () => {
   await kv('cert init --name prod');
-  for (const name of ['n1', 'n2', 'n3']) await kv(`cert node ${name} 127.0.0.1`);
-  let n1 = await startNode(stage, 'n1', ['--init', ...tls('n1')]);
+  const host = ownHost();
+  await kv(`cert node n1 ${host}`);
+  for (const name of ['n2', 'n3']) await kv(`cert node ${name} 127.0.0.1`);
+  let n1 = await startNode(stage, 'n1', ['--init', '--listen', `${host}:0`, ...tls('n1')]);
   const { listen, peer } = n1.ready;
   const n2 = await startNode(stage, 'n2', ['--join', listen, ...tls('n2')]);
   const n3 = await startNode(stage, 'n3', ['--join', listen, ...tls('n3')]);
@@ -44,7 +47,7 @@ it('replaces the first node twice, with its name, address and certificate', asyn
     await kv(`status --until healthy --nodes 3 ${at}`);
     expect(await kv(`get k --consistency all ${at}`)).toMatch(/^v/);
   }
-  const old = spawnNode(stage, 'n1', ['--data-dir', lost, ...tls('n1')]);
+  const old = spawnNode(stage, 'n1', ['--data-dir', lost, '--listen', `${host}:0`, ...tls('n1')]);
   await old.ended;
   expect(old.stdout + old.stderr).toContain('was removed from cluster');
 }, 240_000);
