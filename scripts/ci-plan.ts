@@ -3,11 +3,11 @@ import { createHash } from 'node:crypto';
 export const SHARES = 3;
 
 /** Each of these files belongs to one share. The others run every time. */
-const IN_TURNS = /\.(?:long|timed)\.test\.tsx?$|^test\/(?:deploy|redis|s3)\//;
+const IN_TURNS = /\.(?:long|timed)\.test\.tsx?$|^test\/(?:deploy|redis|s3|releases)\//;
 /** The soak tests take hours, and have their own command. */
 const SOAK = /^test\/soak\//;
-/** These run beside the checks of earlier releases, so each share needs an equal part of them. */
-const BESIDE = /^test\/(?:e2e\/dev|redis|s3|deploy)\//;
+/** These run in two lanes of their own, so each share needs an equal part of them. */
+const BESIDE = /^test\/(?:e2e\/dev|redis|s3|deploy|releases)\//;
 /** The time that a run spends on tests of the changed features outside its share. */
 export const CHANGES_SECONDS = 60;
 /** The estimate for a file that `.ci/seconds.tsv` does not list yet. */

@@ -66,5 +66,6 @@ export const PROJECTS: readonly (readonly [
   ['deploy', { ...SHARED, ...EXCLUSIVE }, filesIn('deploy')],
   ['redis', { ...SHARED, ...EXCLUSIVE }, filesIn('redis')],
   ['s3', { ...SHARED, ...EXCLUSIVE, testTimeout: 300_000, hookTimeout: 300_000 }, filesIn('s3')],
+  ['releases', { ...SHARED, ...EXCLUSIVE, testTimeout: 300_000 }, filesIn('releases')],
   ['soak', { ...EXCLUSIVE, testTimeout: 600_000 }, filesIn('soak')],
 ];

@@ -1,4 +1,4 @@
-# The README's commands and the checks, on every supported release of Node.js.
+# The README's commands and the checks, on every supported release of Node.js, and the check of kv's earlier releases.
 # `.ci/run` also runs the longer suites, which need root and more tools.
 name: test
 
@@ -41,3 +41,19 @@ jobs:
       - run: npm test
       - run: npx vitest run --project full-costly --project full-drills .costly.test
       - run: npm run check
+
+  releases:
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          # The check builds the earlier releases from the history.
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 24
+          cache: npm
+      - run: npm ci
+      - run: npm run test:releases

@@ -25,7 +25,7 @@ function projectsOf(file: string): number {
 /** Says what is wrong with the place of a test file. */
 function problemOf(file: string, source: string): string | undefined {
   if (projectsOf(file) !== 1) return 'no command runs this folder with this suffix';
-  if (/^test\/(?:deploy|redis|s3|soak)\/.*\.(?:costly|long|timed)\./.test(file))
+  if (/^test\/(?:deploy|redis|s3|releases|soak)\/.*\.(?:costly|long|timed)\./.test(file))
     return 'this folder has its own command, so drop the suffix';
   if (/\.(?:costly|long|timed)\.(?!test\.)|\.(?:slow|drill|soak)\.test\./.test(file))
     return 'end the name with one suffix: .costly, .long or .timed';

@@ -119,10 +119,25 @@ it('all neither skips nor records steps while the files differ from the commit',
   expect(rerun(['all']).stdout).toMatch(/yet to pass on commit \w+: test\n/);
 });
 
-it('without the checks of earlier releases, only all fails', () => {
+it('all passes in a clone that has nothing beside it, and checks the earlier releases', () => {
   const { run, home } = project();
   rmSync(join(home, 'shared'), { recursive: true });
-  expect(run().status).toBe(0);
   const { status, stdout } = run(['all']);
-  expect([status, stdout.match(/^FAILED: .*/gm)]).toEqual([1, ['FAILED: compatibility']]);
+  expect(status).toBe(0);
+  expect(stdout).toContain('--project=releases');
+  expect(stdout).toContain('every step has passed on commit');
+});
+
+it('the three shares give each release its second check once, and all gives it to every one', () => {
+  const { run, write } = project();
+  write('../bin/node', `#!/bin/sh\n[ "\${2:-0}" -le 7 ] || exit 2\n${TOOL}`);
+  const checked = (name: string) => run([name]).stdout.match(/(?<=all\.mjs ?)\d*$/gm);
+  expect(['1', '2', '3', 'all'].map(checked)).toEqual([
+    ['1', '4', '7'],
+    ['2', '5'],
+    ['3', '6'],
+    [''],
+  ]);
+  const { stdout } = run(['1'], '../shared/compat/all.mjs 4');
+  expect(stdout.match(/^FAILED: .*/gm)).toEqual(['FAILED: compatibility']);
 });

@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { FeedCopy } from '../../../bench/faults/availability/feed-copy.js';
 import { EARLIER_RELEASES } from '../../../src/core/releases.js';
-import { RELEASES } from '../../support/processes/earlier-build.js';
+import { featuresOf, RELEASES } from '../../support/processes/earlier-build.js';
 import { WarmStage } from '../../support/processes/warm-stage.js';
 import { CURRENT_FORMATS, formats, RollingUpgrade } from './rolling-upgrade.js';
 
@@ -38,7 +38,7 @@ async function restart(name: string, commit?: string): Promise<void> {
 
 describe.each(FORMATS)('a rolling upgrade from release %s under load', (release, format) => {
   const commit = RELEASES[release];
-  const hasFeed = release >= '0.5.0';
+  const hasFeed = featuresOf(release).includes('feed');
   const following = new AbortController();
   let copy: FeedCopy;
 

@@ -12,18 +12,41 @@ import { join } from 'node:path';
 import { build } from 'esbuild';
 import { ROOT } from './staged-process.js';
 
-/** The commit of each earlier release. */
-export const RELEASES = {
-  '0.1.0': '4bfd967f37902cda3a6da8b381b5bf1edddea315',
-  '0.2.0': '8dc7338f538c596759b0b1816022283d04cb76da',
-  '0.3.0': 'c6a111203e128a8a1be44b9d7087fd65a954e588',
-  '0.4.0': '893c39c838315797468e554ce33f85b2c98e33c7',
-  '0.5.0': '57be68fa160b5649d12805a176f9824031a24244',
-  '0.6.0': 'a9d57f5d9746a1e70c0528be543aca876c6ad1bf',
-  '0.7.0': 'c4bb5cfe2ff8b350119ed2802e40a3f6a870078d',
-} as const;
+/**
+ * Each earlier release, with its commit and the features that it was the first to have. The tests in
+ * `test/releases/` and the upgrade drills use each feature from that release on.
+ */
+const TABLE = [
+  ['0.1.0', '4bfd967f37902cda3a6da8b381b5bf1edddea315', ['lww']],
+  [
+    '0.2.0',
+    '8dc7338f538c596759b0b1816022283d04cb76da',
+    ['connect', 'serial', 'siblings', 'scans', 'backups', 'users'],
+  ],
+  ['0.3.0', 'c6a111203e128a8a1be44b9d7087fd65a954e588', ['redis', 'limits']],
+  ['0.4.0', '893c39c838315797468e554ce33f85b2c98e33c7', ['compression', 'encrypted buckets']],
+  ['0.5.0', '57be68fa160b5649d12805a176f9824031a24244', ['feed']],
+  ['0.6.0', 'a9d57f5d9746a1e70c0528be543aca876c6ad1bf', ['settings', 'exact expiry']],
+  ['0.7.0', 'c4bb5cfe2ff8b350119ed2802e40a3f6a870078d', ['direct quorums']],
+] as const;
 
-export const LAST_RELEASE = Object.keys(RELEASES).at(-1) as keyof typeof RELEASES;
+export type Release = (typeof TABLE)[number][0];
+export type Feature = (typeof TABLE)[number][2][number];
+
+/** The earlier releases, oldest first. */
+export const RELEASE_NAMES: readonly Release[] = TABLE.map(([release]) => release);
+
+/** The commit of each earlier release. */
+export const RELEASES = Object.fromEntries(
+  TABLE.map(([release, commit]) => [release, commit]),
+) as Readonly<Record<Release, string>>;
+
+/** Lists all that a release had. */
+export function featuresOf(release: Release): readonly Feature[] {
+  return TABLE.slice(0, RELEASE_NAMES.indexOf(release) + 1).flatMap(([, , added]) => added);
+}
+
+export const LAST_RELEASE = RELEASE_NAMES.at(-1) as Release;
 export const RELEASE_0_3_0 = RELEASES['0.3.0'];
 
 /**
