@@ -141,6 +141,23 @@ const noMessageSearch = {
   },
 };
 
+/** Reports `const [a, b] = [x, y]`. A literal with a spread is a list, whose items may be taken. */
+const noPackedDeclaration = {
+  create: (context) => ({
+    'VariableDeclarator[id.type="ArrayPattern"]'(node) {
+      let value = node.init;
+      while (/^TS(As|Satisfies)Expression$/.test(value?.type)) value = value.expression;
+      if (value?.type !== 'ArrayExpression') return;
+      if (value.elements.some((one) => one?.type === 'SpreadElement')) return;
+      context.report({ node, message: 'Write one declaration for each variable.' });
+    },
+  }),
+};
+
+const kv = {
+  rules: { 'no-message-search': noMessageSearch, 'no-packed-declaration': noPackedDeclaration },
+};
+
 /** These read the messages of older releases, or of oclif, TOML, LevelDB and the system. */
 const readOthersMessages = [
   'src/core/older-sentences.ts',
@@ -206,10 +223,10 @@ export default defineConfig(
     ignores: ['src/commands/**'],
     rules: { 'no-restricted-exports': ['error', noDefaultExport] },
   },
+  { files: ['src/**'], plugins: { kv }, rules: { 'kv/no-packed-declaration': 'error' } },
   {
     files: ['src/**'],
     ignores: readOthersMessages,
-    plugins: { kv: { rules: { 'no-message-search': noMessageSearch } } },
     rules: { 'kv/no-message-search': 'error' },
   },
   {

@@ -134,7 +134,9 @@ Exits with 1 after a wrong read, 5 if --p99 is missed, and 75 if operations fail
       const message = `cannot create the benchmark's namespace: ${error.message}`;
       throw new KvError(error.code, message, { hints: error.hints, cause: error });
     });
-    const [{ copies }, free, stop] = [created.namespace, await freeSpace(client), this.#stop];
+    const { copies } = created.namespace;
+    const free = await freeSpace(client);
+    const stop = this.#stop;
     checkFits(keys * (valueBytes + RECORD_BYTES), copies, free);
     void watchDisks(free, () => freeSpace(client), { clock: this.#clock, stop });
     const replicas = Object.entries(copies).map(([dc, count]) => `${dc}=${count}`);

@@ -50,7 +50,8 @@ A terminal gets one line per change. A pipe gets JSON Lines, which \`kv import\`
     const render = (one: Change): string =>
       isText ? renderChange(one, renderOptions) : changeLine(one);
     const namespace = cleanText(flags.namespace ?? 'default');
-    let [pages, count] = [0, 0];
+    let pages = 0;
+    let count = 0;
     if (options.cursor !== undefined && (snapshot || history))
       await this.note('continuing from the cursor file');
     try {

@@ -45,7 +45,8 @@ export class Pacer {
 
   /** How many turns `steps` steps may last now. Infinite if the work waits for no turns. */
   turnsIn(steps = 1): number {
-    const [{ background }, { work }] = [this.env, this.#pace()];
+    const { background } = this.env;
+    const { work } = this.#pace();
     if (!this.isYielding || !background || !work) return Infinity;
     return background.turnsIn(background.shareOf(work), steps);
   }
@@ -114,7 +115,8 @@ export class Pacer {
   /** Refills the bucket, and returns the time until it has allowed `turn` bytes in total. */
   #untilMs(turn: number, workMs = 0): number {
     const { bytesPerSecond = Infinity, burstMs = 0, catchUpMs = 0 } = this.#pace();
-    const [nowMs, perMs] = [this.env.clock.monotonicMs(), bytesPerSecond / 1000];
+    const nowMs = this.env.clock.monotonicMs();
+    const perMs = bytesPerSecond / 1000;
     const full = this.#requested + (workMs + burstMs + catchUpMs) * perMs;
     const earned = this.#allowed + (nowMs - (this.#atMs ?? nowMs - workMs - burstMs)) * perMs;
     this.#allowed = perMs === Infinity ? this.#requested : Math.min(earned, full);

@@ -184,7 +184,8 @@ export class SlowLog {
 
 /** Returns how much of a span lies in the stalls, which are sorted by their start and may overlap. */
 function coveredMs(span: Interval, stalls: readonly Interval[]): number {
-  let [sumMs, fromMs] = [0, span.startMs];
+  let sumMs = 0;
+  let fromMs = span.startMs;
   for (const { startMs, endMs } of stalls) {
     sumMs += Math.max(0, Math.min(endMs, span.endMs) - Math.max(startMs, fromMs));
     fromMs = Math.max(fromMs, endMs);

@@ -73,7 +73,8 @@ export class UpkeepPacer extends Pacer {
    *     owed = owed + perRecord × records added since the last step - records, from 0 to max
    */
   advance(records: number): void {
-    const [stepMs, added] = [this.env.clock.monotonicMs(), this.#pace.added?.() ?? 0];
+    const stepMs = this.env.clock.monotonicMs();
+    const added = this.#pace.added?.() ?? 0;
     const last = this.#current() ?? { sinceMs: stepMs, added, owed: 0, maxOwed: max };
     const sum = last.owed + UPKEEP.perRecord * (added - last.added) - records;
     const owed = Math.max(0, Math.min(last.maxOwed, sum));

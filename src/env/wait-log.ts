@@ -52,7 +52,8 @@ export class WaitLog {
       if (endMs <= request.startMs && (isOwn || this.#kinds[slot] !== 'routing')) break;
       if (!isOwn || endMs > untilMs) continue;
       untilMs = Math.max(request.startMs, this.#figures[3 * slot + 1] ?? 0);
-      const [kind = 'other', node = ''] = [this.#kinds[slot], this.#nodes[slot]];
+      const kind = this.#kinds[slot] ?? 'other';
+      const node = this.#nodes[slot] ?? '';
       path.push({ kind, node, startMs: untilMs, endMs });
     }
     return path;

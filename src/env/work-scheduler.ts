@@ -212,7 +212,8 @@ export class WorkScheduler {
    */
   charge(work: WorkClass, start: StepStart, usesDisk = false): void {
     const end = this.begin();
-    const [tookMs, busyMs] = [end.atMs - start.atMs, end.unpaidMs - start.unpaidMs];
+    const tookMs = end.atMs - start.atMs;
+    const busyMs = end.unpaidMs - start.unpaidMs;
     const { clientShare = 0, onCore = 1 } = this.#parts.budget() ?? {};
     // A turn itself runs without interruption, however busy the clients are.
     const costMs = Math.max(0, Math.min(busyMs, BUDGET.turnMs), busyMs - tookMs * clientShare);

@@ -104,7 +104,8 @@ type StandardStream = typeof process.stdout | typeof process.stderr;
 
 function bound(stream: StandardStream): BoundedOutput {
   const stats = fstatSync(stream.fd);
-  const [file, isFile] = [`${stats.dev} ${stats.ino}`, stats.isFile()];
+  const file = `${stats.dev} ${stats.ino}`;
+  const isFile = stats.isFile();
   const output =
     outputs.get(file) ??
     new BoundedOutput(isFile ? fileWriter(stream.fd) : streamWriter(stream), isFile);

@@ -38,7 +38,8 @@ export class LockChannels {
 
   /** Runs `subscribe` or `unsubscribe`, or their forms for a cluster, which start with `s`. */
   run(command: string, channel: Uint8Array): Reply {
-    const [name, wakeUp] = [byteText(channel), wakeUpOf(channel)];
+    const name = byteText(channel);
+    const wakeUp = wakeUpOf(channel);
     if (wakeUp === undefined || command.endsWith('unsubscribe')) this.#messages.delete(name);
     else if (this.#messages.size >= CHANNELS_MAX && !this.#messages.has(name))
       return errorReply(`ERR a connection can wait for at most ${CHANNELS_MAX} locks`);

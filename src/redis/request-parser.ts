@@ -228,7 +228,8 @@ export class RequestParser {
     this.#argsLeft -= 1;
     this.#state = this.#argsLeft > 0 ? 'length' : 'start';
     if (this.#argsLeft > 0) return undefined;
-    const [args, oversized] = [this.#args, this.#oversized];
+    const args = this.#args;
+    const oversized = this.#oversized;
     const sizeBytes = Math.min(this.#sizeBytes, LISTENER_LIMITS.unfinishedBytes);
     this.#args = [];
     this.#sizeBytes = 0;

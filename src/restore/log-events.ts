@@ -89,7 +89,10 @@ export function encodeKeyEvent(event: KeyEvent): Uint8Array {
 
 export function decodeKeyEvent(bytes: Uint8Array): KeyEvent {
   const fields = new FieldReader(bytes);
-  const [source, segment, position, kind] = [fields.u16(), fields.u32(), fields.u32(), fields.u8()];
+  const source = fields.u16();
+  const segment = fields.u32();
+  const position = fields.u32();
+  const kind = fields.u8();
   return {
     source,
     segment,

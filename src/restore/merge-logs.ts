@@ -218,7 +218,8 @@ class LogMerge {
       const kept = await this.#finish(ended, tallies[ended.section]!);
       if (kept === undefined) return;
       if (file.needsFlush(ended.section)) await file.flush(ended.section);
-      const [key, tally] = [encodeDataKey(ended.subject), tallies[ended.section]!];
+      const key = encodeDataKey(ended.subject);
+      const tally = tallies[ended.section]!;
       tally.keys += 1;
       tally.sizeBytes += key.length + kept.length;
       file.add({ key, value: encodeKeyEvent(kept) });

@@ -114,7 +114,8 @@ export async function openSection(
   if (file === undefined || file.sizeBytes < sections * SECTION_ENTRY) throw damagedWork();
   const tableAt = file.sizeBytes - sections * SECTION_ENTRY;
   const entry = await file.read(tableAt + section * SECTION_ENTRY, SECTION_ENTRY);
-  const [from, to] = [readU48be(entry, 0), readU48be(entry, 6)];
+  const from = readU48be(entry, 0);
+  const to = readU48be(entry, 6);
   // In a truncated file, the entry of an earlier section could be in this place.
   const last = await file.read(file.sizeBytes - SECTION_ENTRY, SECTION_ENTRY);
   if (readU32be(entry, 12) !== crc32c(entry, 0, 12) || readU48be(last, 6) !== tableAt)

@@ -119,7 +119,8 @@ export class FrameChannel implements FrameStream {
 
   /** Lets gRPC read everything from the message that starts `rest`. */
   #handBack(rest: Buffer): void {
-    const [stream, listener] = [this.#source, this.#grpcListener];
+    const stream = this.#source;
+    const listener = this.#grpcListener;
     if (listener === undefined) return;
     if (stream.isPaused()) this.#call.pause();
     this.#source = this.#call;

@@ -83,7 +83,8 @@ export function certificateProblem(handshake: Handshake, certificate: PeerCertif
 function tooEarly(fromMs: number, nowMs: number): string {
   if (!(fromMs > nowMs)) return "the authority's certificate is not valid yet";
   // Round up, so that the two times never read the same.
-  const [from, now] = [minuteOf(fromMs + 59_999), minuteOf(nowMs)];
+  const from = minuteOf(fromMs + 59_999);
+  const now = minuteOf(nowMs);
   const show = ({ day, time }: typeof now): string =>
     from.day === now.day ? `${time} UTC` : `${day} ${time} UTC`;
   return `the certificate is valid from ${show(from)}, but this clock says ${show(now)}`;

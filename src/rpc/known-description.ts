@@ -24,7 +24,8 @@ export class KnownDescription {
   async describe(
     fetch: (request: DescribeRequest) => Promise<DescribeResponse>,
   ): Promise<DescribeResponse> {
-    const [known, knownDigests] = [this.#latest, this.#digests];
+    const known = this.#latest;
+    const knownDigests = this.#digests;
     const isLarge = known !== undefined && known.nodes.length > VIEW_LIMITS.completeMembers;
     const request = isLarge ? { knownClusterId: known.clusterId, knownEpoch: known.epoch } : {};
     const { tokensOmitted, parts, ...message } = await fetch({ knownDigests, ...request });
@@ -100,7 +101,8 @@ const digestOf = memoize((list: readonly unknown[]) => {
 
 function knownIn(digests: Uint8Array, known: Uint8Array): (part: number) => boolean {
   return (part) => {
-    const [from, to] = [part * DIGEST_BYTES, (part + 1) * DIGEST_BYTES];
+    const from = part * DIGEST_BYTES;
+    const to = (part + 1) * DIGEST_BYTES;
     return equalBytes(digests.subarray(from, to), known.subarray(from, to));
   };
 }

@@ -88,7 +88,8 @@ export class PendingTable<T extends Awaited> {
 
   /** Ids that have different slots still do after the length doubles. */
   #grow(): void {
-    const [slots, ids] = [this.#slots, this.#ids];
+    const slots = this.#slots;
+    const ids = this.#ids;
     this.#slots = filled<T | undefined>(2 * slots.length, undefined);
     this.#ids = new Float64Array(2 * slots.length);
     for (const [slot, entry] of slots.entries())

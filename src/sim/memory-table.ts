@@ -177,7 +177,8 @@ function merged(some: readonly string[], others: readonly string[]): string[] {
 }
 
 function lowerBound(keys: readonly string[], text: string): number {
-  let [low, high] = [0, keys.length];
+  let low = 0;
+  let high = keys.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
     if (keys[middle]! < text) low = middle + 1;

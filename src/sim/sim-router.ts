@@ -77,7 +77,8 @@ export class SimRouters {
     assert(!this.#runs.has(name), `${name} is already running`);
     const { scheduler, random, endpoints, transport } = this.#parts;
     const process = new SimProcess(name, scheduler);
-    const [log, metrics] = [new LogRecorder(), new MetricsRecorder()];
+    const log = new LogRecorder();
+    const metrics = new MetricsRecorder();
     const router = new Router({
       endpoints: endpoints(),
       transport: transport(process, onRequest),

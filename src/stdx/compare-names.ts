@@ -23,7 +23,8 @@ function partsOf(name: string): readonly string[] {
 
 function compareParts(partsA: readonly string[], partsB: readonly string[]): number {
   for (let i = 0; i < Math.min(partsA.length, partsB.length); i++) {
-    const [x, y] = [partsA[i] ?? '', partsB[i] ?? ''];
+    const x = partsA[i] ?? '';
+    const y = partsB[i] ?? '';
     if (x === y) continue;
     const difference = i % 2 === 1 ? Number(x) - Number(y) : 0;
     return difference === 0 ? (x < y ? -1 : 1) : difference;

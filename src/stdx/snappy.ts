@@ -22,7 +22,9 @@ export function compress(input: Uint8Array): Uint8Array {
   if (native !== undefined) return native.compress(input);
   const output = new Uint8Array(input.length + Math.ceil(input.length / MAX.literal) + 8);
   const seen = new Uint32Array(1 << HASH_BITS);
-  let [from, to, left] = [0, 0, input.length];
+  let from = 0;
+  let to = 0;
+  let left = input.length;
   for (; left >= 128; left >>>= 7) output[to++] = left | 128;
   output[to++] = left;
   const literalsUpTo = (end: number): void => {

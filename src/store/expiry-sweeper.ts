@@ -266,7 +266,8 @@ async function sweepPage(
   const keys = (await takeEntries(parts.store, range)).map(({ key }) => key);
   const ends = await Promise.all(keys.map((key) => sweepEntry(parts, key, dueMs)));
   const undone = ends.findIndex((end) => typeof end !== 'number');
-  const [first, last] = [keys[0], keys.at(-1)];
+  const first = keys[0];
+  const last = keys.at(-1);
   return {
     sizeBytes: ends.reduce<number>((sum, end) => sum + (typeof end === 'number' ? end : 0), 0),
     next: undone >= 0 ? keys[undone] : last && keyAfter(last),

@@ -66,7 +66,8 @@ export class FreshKeys {
 
   /** Returns the index of the first key that is not below `key`. */
   #indexOf(key: Uint8Array): number {
-    let [low, high] = [this.#next, this.#keys.length];
+    let low = this.#next;
+    let high = this.#keys.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
       if (compareBytes(this.#keys[middle]!, key) < 0) low = middle + 1;

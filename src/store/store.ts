@@ -235,7 +235,8 @@ export class Store {
     records: readonly CheckedRecord[],
     { isMoving, deadlineMs }: Pick<Mutation, 'isMoving' | 'deadlineMs'>,
   ): Promise<readonly ApplyOutcome[]> {
-    const [use, priority] = [useOf({ isMoving }), 'background'] as const;
+    const use = useOf({ isMoving });
+    const priority = 'background' as const;
     const runBytes = records.reduce((sum, one) => sum + queuedBytesOf(one), 0);
     // Runs that each got a part of the queue would all fail, and come again.
     if (this.#runBytes > 0 && this.#runBytes + runBytes > STORE_LIMITS.writerRunBytes)

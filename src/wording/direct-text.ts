@@ -25,7 +25,9 @@ const SHOWN_REASONS = 3;
 /** Says what share of the operations was direct, and why the rest was not. Undefined if no client tried. */
 export function directText({ nodes }: LatencyView): string | undefined {
   const counts = new Map<string, number>();
-  let [operations, started, indirect] = [0, 0, 0];
+  let operations = 0;
+  let started = 0;
+  let indirect = 0;
   for (const { figures } of nodes) {
     operations += (figures?.reads ?? 0) + (figures?.writes ?? 0);
     started += figures?.directOperations ?? 0;

@@ -236,7 +236,8 @@ export function blamelessFinding(evidence: Evidence, isPartial: boolean): Latenc
   if ((evidence.readP99Ms ?? evidence.writeP99Ms) === undefined)
     return finding('no-requests', `${nodes} had no requests from clients in this time`);
   if (hasFewRequests(evidence) || missesTarget(evidence)) {
-    const [reads, writes] = [operationsIn(evidence, 'reads'), operationsIn(evidence, 'writes')];
+    const reads = operationsIn(evidence, 'reads');
+    const writes = operationsIn(evidence, 'writes');
     const message = `${countOf(reads, 'read')} and ${countOf(writes, 'write')} are too few requests to judge the p99`;
     return finding('few-requests', message, 'kv latency --slow');
   }

@@ -74,6 +74,24 @@ describe('lint rules', () => {
     );
   });
 
+  it('forbid variables that are packed into a tuple, but not a swap or the items of a list', async () => {
+    const lines = [
+      'const [a, b] = [1, 2];',
+      "const [c, d] = ['written', []] as const;",
+      'let [e, f]: [number, number] = [1, 2];',
+      'for (let [g, h] = [0, 1]; g < h; g++) h--;',
+      '[e, f] = [f, e];',
+      'const [first] = [...new Set([a, b])];',
+      "const [head, tail] = c.split('t');",
+      'for (const [key, value] of [[d, first]]) structuredClone([key, value, head, tail]);',
+    ];
+    const found = await lint('src/stdx/assert.ts', `${lines.join('\n')}\n`);
+
+    expect(found.filter((line) => line.includes('kv/'))).toEqual(
+      [1, 2, 3, 4].map((line) => `${line} kv/no-packed-declaration`),
+    );
+  });
+
   it('allow deterministic built-ins', async () => {
     const lines = [
       'queueMicrotask(() => undefined);',

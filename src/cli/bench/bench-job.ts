@@ -85,11 +85,9 @@ async function generate(load: Load, tally: Tally): Promise<void> {
 }
 
 async function run(phase: Load | 'preload'): Promise<void> {
-  const [tally, startMs, before] = [
-    new Tally(),
-    performance.now(),
-    performance.eventLoopUtilization(),
-  ];
+  const tally = new Tally();
+  const startMs = performance.now();
+  const before = performance.eventLoopUtilization();
   const report = (isDone: boolean): void => {
     const busy = performance.eventLoopUtilization(before).utilization;
     send({ tally: tally.toData(), elapsedMs: performance.now() - startMs, busy, isDone });

@@ -92,7 +92,8 @@ function rateOf({ tally, elapsedMs }: PhaseResults): number {
 
 function bucketsOf(all: Histogram): readonly { belowMs: number; count: number }[] {
   return BOUNDS_MS.flatMap((belowMs, i) => {
-    const [before, upTo] = [all.countBelow(BOUNDS_MS[i - 1] ?? 0), all.countBelow(belowMs)];
+    const before = all.countBelow(BOUNDS_MS[i - 1] ?? 0);
+    const upTo = all.countBelow(belowMs);
     return upTo === 0 || before === all.count ? [] : { belowMs, count: upTo - before };
   });
 }

@@ -40,7 +40,10 @@ export function openLoop(
   const startMs = clock.monotonicMs();
   const total = perSecond === 0 ? 0 : (perSecond * durationMs) / 1000;
   const done = new Deferred<void>();
-  let [next, running, fullAtMs, isOver] = [0, 0, -Infinity, false];
+  let next = 0;
+  let running = 0;
+  let fullAtMs = -Infinity;
+  let isOver = false;
   const nextDueMs = (): number => (next < total ? startMs + (next * 1000) / perSecond : Infinity);
 
   const ended = (succeeded: boolean): void => {
@@ -52,7 +55,8 @@ export function openLoop(
   };
   const startDue = (nowMs: number): void => {
     while (running < inFlight && nextDueMs() < nowMs + TICK_MS) {
-      const [n, dueMs] = [next, Math.min(nextDueMs(), nowMs)];
+      const n = next;
+      const dueMs = Math.min(nextDueMs(), nowMs);
       if (dueMs > fullAtMs) loop.tally().startDelay.record(nowMs - dueMs);
       next += 1;
       running += 1;

@@ -163,6 +163,7 @@ export class Workload {
  * weights, so it needs no table. The integral starts where it gives the first rank its exact weight.
  */
 function zipfRank(draw: number, count: number): number {
-  const [low, high] = [0.552 ** 0.01, (count + 0.5) ** 0.01];
+  const low = 0.552 ** 0.01;
+  const high = (count + 0.5) ** 0.01;
   return Math.min(count, Math.round((low + draw * (high - low)) ** 100)) - 1;
 }

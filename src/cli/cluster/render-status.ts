@@ -204,7 +204,8 @@ function replication({ replicationFactor, effectiveReplication }: StatusView): s
 
 /** "OK" is about the replicas of the default levels, and must not contradict the failures above it. */
 function operationsText(view: StatusView, painted: (verdict: Verdict) => string): string {
-  const [verdict, { count = 0, share = 0 } = {}] = [operationsVerdict(view), view.failures];
+  const verdict = operationsVerdict(view);
+  const { count = 0, share = 0 } = view.failures ?? {};
   return verdict.role === 'ok' && count >= 10 && share >= 0.01 ? '' : painted(verdict);
 }
 

@@ -33,7 +33,8 @@ export async function writeAtomically<T>(
     }
     // Replace the target of a symbolic link, not the link.
     const target = old === undefined ? path : await realpath(path);
-    const [draft, mode] = [uniqueDraft(target, 'partial'), (old?.mode ?? newMode) & 0o777];
+    const draft = uniqueDraft(target, 'partial');
+    const mode = (old?.mode ?? newMode) & 0o777;
     return await writeViaDraft(target, { draft, mode, sync: 'if-supported' }, fillFile);
   } catch (error) {
     if (error === fillError) throw error;

@@ -69,7 +69,8 @@ function follow(
   { columns, sample }: Columns,
 ): { readonly found: Path; readonly names: readonly string[] } {
   const found: string[] = [];
-  let [names, rows] = [columns, sample];
+  let names = columns;
+  let rows = sample;
   for (const part of wanted) {
     const name = findColumn(part, names);
     if (name === undefined) break;

@@ -182,7 +182,8 @@ function rejectedPlaces(
   const taken = new Set<string>();
   let last = { wanted: '', rejectedHeader: '', rejectedPath: '', mode };
   return parts.map((part, at) => {
-    const [wanted, { rejectedHeader }] = [given ?? defaultRejectedPath(part), part];
+    const wanted = given ?? defaultRejectedPath(part);
+    const { rejectedHeader } = part;
     if (wanted === last.wanted && (isDevice || rejectedHeader === last.rejectedHeader)) return last;
     const rejectedPath = taken.has(wanted) ? `${wanted}-${at + 1}` : wanted;
     taken.add(wanted);

@@ -79,7 +79,8 @@ export function dumpedLifetime(fields: Fields, warn: Warn): Lifetime {
     const text = fields.text(name);
     return !text || amountIn(text) === -1 ? undefined : text;
   };
-  const [pttl, ttl] = [given('pttl'), given('ttl')];
+  const pttl = given('pttl');
+  const ttl = given('ttl');
   if (ttl !== undefined && parseDuration(ttl) !== undefined)
     return livingFor(durationIn(ttl, warn));
   const time = given('expiresAt') ?? given('expiration') ?? given('expireat');
@@ -97,10 +98,8 @@ export function dumpedLifetime(fields: Fields, warn: Warn): Lifetime {
 export function checkBytes(row: Fields, isEntries: boolean, warn: Warn): void {
   const details = isEntries ? unlessInvalid(() => row.inside('value')) : row;
   if (details === undefined || !hasType(details) || details.text('valueEncoding')) return;
-  const [key = '', value = ''] = [
-    row.text('key'),
-    details.text(dumpedName(details, 'value') ?? ''),
-  ];
+  const key = row.text('key') ?? '';
+  const value = details.text(dumpedName(details, 'value') ?? '') ?? '';
   if (CHANGED_BYTES.test(key) || CHANGED_BYTES.test(value))
     warn(
       'bytes',
@@ -117,7 +116,8 @@ export function redisLossCheck(
   let firstDb: string | undefined;
   return (fields, line) => {
     const details = isEntries ? unlessInvalid(() => fields.inside('value')) : fields;
-    const [type = 'string', db] = [details?.text('type')?.toLowerCase(), fields.text('db')];
+    const type = details?.text('type')?.toLowerCase() ?? 'string';
+    const db = fields.text('db');
     if (type !== 'string')
       input.warn(
         'type',

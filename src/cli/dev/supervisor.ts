@@ -251,11 +251,9 @@ export class Supervisor {
         ? await samePorts(name, wanted)
         : await freePorts(wanted);
       const redis = { port: await this.#redisPorts.take(), others: this.#redisPorts };
-      const [listen, peer, http] = [
-        loopback(ports.client),
-        loopback(ports.peer),
-        loopback(ports.http),
-      ];
+      const listen = loopback(ports.client);
+      const peer = loopback(ports.peer);
+      const http = loopback(ports.http);
       const command = [
         ...['node', 'start', '--name', name, '--data-dir', nodePaths(dir, name).dataDir],
         // Treat each node as a separate host, or all replicas would share one.

@@ -71,7 +71,8 @@ export class CursorFile {
 
   /** Writes the latest cursor, after any save in progress. @throws KvError */
   save(): Promise<void> {
-    const [path, cursor] = [this.#path, this.#unsaved];
+    const path = this.#path;
+    const cursor = this.#unsaved;
     if (path === undefined || cursor === undefined) return this.#saving;
     this.#unsaved = undefined;
     this.#savedMs = performance.now();

@@ -214,6 +214,7 @@ export function hasSameValues(a: KeyRecord, b: KeyRecord, atMs: number): boolean
     (x.expiresAtMs ?? 0) - (y.expiresAtMs ?? 0) || compareBytes(x.value, y.value);
   const live = ({ values }: KeyRecord): readonly RecordValue[] =>
     values.filter(({ expiresAtMs = Infinity }) => expiresAtMs > atMs).sort(order);
-  const [left, right] = [live(a), live(b)];
+  const left = live(a);
+  const right = live(b);
   return left.length === right.length && left.every((one, at) => order(one, right[at]!) === 0);
 }

@@ -192,7 +192,9 @@ function restoredText({ backup }: { readonly backup: string }): string {
 /** Whether the source has or has deleted half of the target's keys, and they share some value. */
 async function resemblesSource(pair: MirrorPair): Promise<boolean> {
   const keys = scanShare(pair.target, pair, pair.target.ownLevel);
-  let [sampled, known, changed] = [0, 0, 0];
+  let sampled = 0;
+  let known = 0;
+  let changed = 0;
   const look = async ({ key, values }: KeyRecord): Promise<void> => {
     const own = await pair.source.read(key);
     const isShared = own.values.some((a) => values.some((b) => !compareBytes(a.value, b.value)));

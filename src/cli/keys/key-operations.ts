@@ -107,7 +107,8 @@ async function runEach<T extends ReadResult | WriteResult>(
   for (const one of settled)
     if (one.kind === 'failed' && one.error instanceof KvError)
       await showTrace(one.key, one.error.trace);
-  const [level, given] = [flags.consistency, givenFlags(raw)];
+  const level = flags.consistency;
+  const given = givenFlags(raw);
   throw settledError(settled, { kind, level, given, operands: operands || undefined, id });
 }
 

@@ -73,7 +73,8 @@ export async function fetchSlow(
           .askNode(endpointOf(member), async (one, ms) => await one.slow?.(query, ms))
           .catch(expected);
   await eachAtOnce(asked, VIEW_LIMITS.nodesAtOnce, async (member) => {
-    const [node, view] = [member.name, await ask(member)];
+    const node = member.name;
+    const view = await ask(member);
     if (view === undefined || isMissingMethod(view)) errors.set(node, tooOld());
     else if (!(view instanceof KvError)) {
       targetMs = view.targetMs;

@@ -109,7 +109,8 @@ export async function runStepCommand(
     child.kill();
     setTimeout(() => child.kill('SIGKILL'), KILL_MS).unref();
   };
-  const [timer, forget] = [setTimeout(end, timeoutMs), onAbort(signal, end)];
+  const timer = setTimeout(end, timeoutMs);
+  const forget = onAbort(signal, end);
   try {
     await once(child, 'exit');
   } catch (cause) {

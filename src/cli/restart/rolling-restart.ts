@@ -137,7 +137,8 @@ export class RollingRestart {
       for (;;) {
         const { step } = await waitFor(this.#parts, () => this.#claimNext());
         if (step === undefined) break;
-        const [named, startMs] = [this.#named(step), clock.monotonicMs()];
+        const named = this.#named(step);
+        const startMs = clock.monotonicMs();
         const label = `[${done.length + 1}/${done.length + this.#steps().length}] ${named.name}`;
         await note(`${label}: restarting`);
         this.#boots = new Map(step.nodes.map((one) => [one.nodeId, one.report?.boot]));
@@ -204,7 +205,8 @@ export class RollingRestart {
   }
 
   #obstacles(): (step: Step) => string | undefined {
-    const [check, down] = [this.#check(this.#lock.name), downNodes(this.#survey)];
+    const check = this.#check(this.#lock.name);
+    const down = downNodes(this.#survey);
     return (step) => {
       const problems = check(step).filter(({ permanent }) => !permanent);
       if (problems.length > 0)

@@ -51,7 +51,9 @@ export type StopCheck = (nodes: readonly NodeView[]) => readonly StopProblem[];
 /** Returns a function that lists the quorums that would be lost if some nodes stopped now. */
 export function stopCheck(survey: Survey, ownLock?: string): StopCheck {
   const { nodes } = survey.status;
-  const [faults, down, quorums] = [faultsOf(survey), downNodes(survey), quorumsOf(survey)];
+  const faults = faultsOf(survey);
+  const down = downNodes(survey);
+  const quorums = quorumsOf(survey);
   const claimed = claimedNodes(survey, ownLock);
   const out = new Map<NodeId, StopProblem['unavailable'][number]>();
   for (const node of nodes) {
@@ -122,7 +124,8 @@ function quorumsOf(survey: Survey): readonly Quorums[] {
   const dcOf = (nodeId: NodeId): string => dcs.get(nodeId) ?? '';
   const found = new Map<string, Quorums>();
   for (const layout of pending?.plan === undefined ? [now] : [now, pending.layout]) {
-    const [ring, isPlanned] = [ringOf(layout), layout !== now];
+    const ring = ringOf(layout);
+    const isPlanned = layout !== now;
     for (const [at, { name, mode, home: homeNow }] of survey.namespaces.namespaces.entries()) {
       if (isLockName(name)) continue;
       const change = isPlanned ? pending?.changes.find((one) => one.namespace === name) : undefined;

@@ -49,7 +49,8 @@ export class RestoreProgress {
     this.#updatedMs = nowMs;
     // A retry repeats a piece, and the sizes of pieces are estimates.
     const [wasDone = 0, wasShare = 0] = this.#reached.get(step) ?? [];
-    const [count, share] = [Math.max(wasDone, done), Math.max(wasShare, done / total)];
+    const count = Math.max(wasDone, done);
+    const share = Math.max(wasShare, done / total);
     this.#reached.set(step, [count, share]);
     // Resuming alternates with writing, so a bar of its own would jump.
     const shown = step === 'resuming' ? undefined : share;

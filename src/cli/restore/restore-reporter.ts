@@ -76,7 +76,8 @@ export class RestoreReporter {
   }
 
   #progress(): WorkerProgress {
-    const [step, share] = [this.#step, this.#share];
+    const step = this.#step;
+    const share = this.#share;
     const movedBytes = Math.round(Math.min(1, share / WRITING_SHARE) * this.sizeBytes);
     return { step, share, movedBytes, leftMs: this.#leftMs };
   }

@@ -90,7 +90,9 @@ async function writePiece(task: ShareTask, piece: Piece): Promise<number> {
   const { writer, snapshot, clusterId, targets, version, epoch, isResumed, onProgress } = task;
   const found = isResumed && !snapshot.streamed ? await comparePiece(task, piece, 'resuming') : [];
   const totalBytes = ownBytes(snapshot);
-  let [done, doneBytes, written] = [piece.keysBefore, piece.bytesBefore, 0];
+  let done = piece.keysBefore;
+  let doneBytes = piece.bytesBefore;
+  let written = 0;
   const abreast = piecesAbreast(piece, task.share);
   const onKeys = (count: number, sizeBytes: number): void => {
     written += count;

@@ -125,7 +125,8 @@ function heldBy(nodeId: NodeId, pieces: readonly OwnerPiece[], when: 'now' | 'ne
     pieces.filter((piece) => kindOf(nodeId, piece[when]) === kind);
   const shareOf = (some: readonly OwnerPiece[]): number =>
     some.reduce((sum, { share }) => sum + share, 0);
-  const [primary, replica] = [of('primary'), of('replica')];
+  const primary = of('primary');
+  const replica = of('replica');
   return {
     primary: rangesIn(primary, range),
     replica: rangesIn(replica, range),

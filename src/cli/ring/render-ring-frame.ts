@@ -56,7 +56,8 @@ function countsText(copies: Copies): string {
 
 /** `2 replicas instead of 3`, or undefined if the count is unchanged. */
 export function copiesChange(before: Copies, after: Copies): string | undefined {
-  const [from, to] = [copiesText(before), copiesText(after)];
+  const from = copiesText(before);
+  const to = copiesText(after);
   return from === to ? undefined : `${to} instead of ${countsText(before)}`;
 }
 

@@ -47,7 +47,8 @@ export class Authority {
    * @throws KvError KV_CONFIG_INVALID, KV_USAGE if the cluster is unknown
    */
   constructor(dir: string, cluster?: string) {
-    const [file, keyFile] = [join(dir, 'ca.crt'), join(dir, 'ca.key')];
+    const file = join(dir, 'ca.crt');
+    const keyFile = join(dir, 'ca.key');
     const key = readPrivateKey(keyFile);
     this.dir = dir;
     this.trusted = readCertificates(file);

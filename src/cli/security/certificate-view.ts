@@ -37,7 +37,8 @@ export function certificateView(certificate: X509Certificate, file: string): Cer
 }
 
 function stateOf(certificate: X509Certificate): CertificateView['state'] {
-  const [validity, nowMs] = [validityOf(certificate), Date.now()];
+  const validity = validityOf(certificate);
+  const nowMs = Date.now();
   const fault = timeFault([validity], nowMs);
   if (fault === 'expired' || fault === 'not yet valid') return fault;
   return expirySeverity(validity, certificate.ca ? 'authority' : 'certificate', nowMs)

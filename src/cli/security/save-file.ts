@@ -18,7 +18,8 @@ export async function saveFile(
   text: string,
   how: 'create' | 'replace' = 'replace',
 ): Promise<void> {
-  const [draft, mustBeNew] = [uniqueDraft(path, 'new'), how === 'create'];
+  const draft = uniqueDraft(path, 'new');
+  const mustBeNew = how === 'create';
   const isPublic = path.endsWith('.crt');
   try {
     await makeDirectory(dirname(path), trySyncDirectory);

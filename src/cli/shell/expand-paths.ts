@@ -20,7 +20,8 @@ export async function expandPaths(
   const names = Object.keys(command.args);
   const isBatch = 'batch' in command.flags && words.some(({ text }) => text === '--batch');
   const expanded: (readonly string[])[] = [];
-  let [position, takesFlags] = [0, true];
+  let position = 0;
+  let takesFlags = true;
   let awaiting: Command.Flag.Cached | undefined;
   for (const word of words) {
     let isPath = false;

@@ -13,7 +13,8 @@ interface ScriptCommand {
 
 /** Yields the commands of a script as they arrive. @throws KvError */
 export async function* scriptCommands(input: Input): AsyncGenerator<ScriptCommand> {
-  let [rest, line] = ['', 1];
+  let rest = '';
+  let line = 1;
   for await (const chunk of input.chunks()) {
     rest += chunk;
     for (;;) {

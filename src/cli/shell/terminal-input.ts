@@ -67,14 +67,18 @@ export class TerminalInput {
   /** Reads a whole paste before any of it runs, because a command's own prompt would take the rest. */
   async #burst(): Promise<string> {
     const chunks: string[] = [];
-    let [length, tail, isInPaste, mayBePaste] = [0, '', false, false];
+    let length = 0;
+    let tail = '';
+    let isInPaste = false;
+    let mayBePaste = false;
     for (let quietMs: number | undefined; length < BURST_CHARACTERS;) {
       const more = await this.#read(quietMs);
       if (more === '') break;
       chunks.push(more);
       length += more.length;
       tail = tail.slice(-PASTE_START.length) + more;
-      const [start, end] = [tail.lastIndexOf(PASTE_START), tail.lastIndexOf(PASTE_END)];
+      const start = tail.lastIndexOf(PASTE_START);
+      const end = tail.lastIndexOf(PASTE_END);
       if (start !== end) isInPaste = start > end;
       mayBePaste ||= /[\t\r\n]/.test(more);
       if (isInPaste) quietMs = QUIET_MS.bracket;

@@ -23,7 +23,8 @@ const FIGURES: readonly Figure[] = [
 /** Renders allocated and random tokens side by side. */
 export function renderRingReport(report: RingReport, options: RenderOptions): string {
   const { nodes, vnodes, replicationFactor, racks, seeds } = report;
-  const [first, last] = [seeds[0] ?? 0, seeds.at(-1) ?? 0];
+  const first = seeds[0] ?? 0;
+  const last = seeds.at(-1) ?? 0;
   const columns: readonly Column<Figure>[] = [
     { title: 'TOKENS', cell: ({ name }) => name },
     { title: 'ALLOCATED', align: 'right', cell: ({ of }) => of(report.allocated) },

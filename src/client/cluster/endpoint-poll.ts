@@ -97,7 +97,8 @@ export class EndpointPoll {
 
   /** What the pending endpoints could still change. */
   #weight(): 'none' | 'tie' | 'decisive' {
-    const [votes, pending] = [this.votes(), this.pending()];
+    const votes = this.votes();
+    const pending = this.pending();
     const leader = majorityOf(votes);
     if (leader === undefined) return 'decisive';
     // Members are left out: if one has changed its cluster, this one is still the original.

@@ -323,7 +323,9 @@ export class DirectAttempt implements AttemptOwner {
       const acks = this.#replicasIn('served').map((replica) => plan.nodes[replica]!.name);
       if (acks.length < plan.nodes.length) this.#awaitOtherReplicas();
       const { version } = request;
-      const [kind, warnings, trace] = ['written', [], undefined] as const;
+      const kind = 'written' as const;
+      const warnings = [] as const;
+      const trace = undefined;
       owner?.onAgreement({ kind, version, acks, coordinator, tookMs, warnings, trace });
     }
   }

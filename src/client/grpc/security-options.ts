@@ -51,7 +51,8 @@ export function checkedTls(given: TlsOptions): DialTls {
   parsed('ca', () => new X509Certificate(ca));
   if (!given.cert && !given.key) return { ca };
   if (!given.cert || !given.key) throw usage('tls.cert and tls.key belong together: pass both');
-  const [cert, key] = [textOf(given.cert), textOf(given.key)];
+  const cert = textOf(given.cert);
+  const key = textOf(given.key);
   const certificate = parsed('cert', () => new X509Certificate(cert));
   if (!certificate.checkPrivateKey(parsed('key', () => createPrivateKey(key))))
     throw usage('tls.key is not the key of tls.cert: pass the two files that were issued together');

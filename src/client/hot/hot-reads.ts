@@ -133,7 +133,8 @@ export class HotReads {
     const { request, mark, start } = readers[0]!;
     const startMs = clock.monotonicMs();
     let { maxStaleMs } = request;
-    let [firstMs, lastMs] = [Infinity, -Infinity];
+    let firstMs = Infinity;
+    let lastMs = -Infinity;
     for (const reader of readers) {
       firstMs = Math.min(firstMs, reader.deadlineMs);
       lastMs = Math.max(lastMs, reader.deadlineMs);

@@ -322,7 +322,8 @@ export class ReadCache {
   #entryOf(name: string): Entry {
     let entry = this.#entries.get(name);
     if (entry !== undefined) return entry;
-    const [copies, refreshes] = [new Map<string, Copy>(), new Map<string, Refresh>()];
+    const copies = new Map<string, Copy>();
+    const refreshes = new Map<string, Refresh>();
     entry = { name, copies, refreshes, reads: 0, evictions: 0, seen: undefined };
     this.#entries.set(name, entry);
     return entry;

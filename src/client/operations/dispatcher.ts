@@ -271,7 +271,8 @@ export class Dispatcher {
   /** Uses getters, because the ring can change between uses. */
   #sources(rack: OwnRack | undefined): RouteSources {
     const { routing } = this.#options;
-    const [ring, pin] = [this.ring, this.pin];
+    const ring = this.ring;
+    const pin = this.pin;
     const routers = (): RouteSources['routers'] => this.#routers;
     return {
       get endpoints() {

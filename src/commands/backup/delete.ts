@@ -63,7 +63,8 @@ Warns if an unfinished restore needs the backup, because that restore can then n
     });
     const folders = [...new Set(files.map(({ folder }) => folder))];
     const warnings: Warning[] = [];
-    let [freedBytes, versionedBytes] = [0, 0];
+    let freedBytes = 0;
+    let versionedBytes = 0;
     // A command that lists the directory meanwhile must not find a backup that only lacks some parts.
     await eachAtOnce(folders, FOLDERS_AT_ONCE, (folder) => markDeleting(folder, [id]));
     await eachAtOnce(folders, FOLDERS_AT_ONCE, async (folder) => {

@@ -63,7 +63,8 @@ Without RATE, prints the current limit. \`${DEFAULT_ARGUMENT}\` is ${formatSize(
 function rateIn(text: string): number | typeof DEFAULT_ARGUMENT {
   if (text === DEFAULT_ARGUMENT) return DEFAULT_ARGUMENT;
   const bytes = parseSize(text.replace(/\/s$/, ''));
-  const [min, max] = [LIMITS.planMinBytesPerSecond, LIMITS.planMaxBytesPerSecond];
+  const min = LIMITS.planMinBytesPerSecond;
+  const max = LIMITS.planMaxBytesPerSecond;
   if (bytes !== undefined && bytes >= min && bytes <= max) return bytes;
   throw badUsage(
     `${JSON.stringify(text)} is not a valid rate: use ${formatSize(min)} to ${formatSize(max)} per second, or ${DEFAULT_ARGUMENT}`,

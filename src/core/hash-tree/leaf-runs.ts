@@ -18,7 +18,8 @@ export function leafRunsOf(start: Token, end: Token): readonly LeafRun[] {
     leafOf(start) * SLOT_SIZE === start && leafOf(end) * SLOT_SIZE === end,
     'a range is aligned to leaves',
   );
-  const [from, to] = [leafOf(start), leafOf(end)];
+  const from = leafOf(start);
+  const to = leafOf(end);
   if (from < to) return [{ from, to }];
   const head = { from, to: SLOT_COUNT };
   return to === 0 ? [head] : [head, { from: 0, to }];

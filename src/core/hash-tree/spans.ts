@@ -39,7 +39,8 @@ export function cutSpans(
 ): readonly Span[] {
   const depths = records.map(({ key }, at) => branchDepth(records[at - 1]?.key ?? key, key));
   const spans: Span[] = [];
-  let [from, bound] = [0, start];
+  let from = 0;
+  let bound = start;
   while (records.length - from > maxRecords) {
     let cut = from + 1;
     for (let at = cut + 1; at <= from + maxRecords; at++) if (depths[at]! < depths[cut]!) cut = at;

@@ -22,9 +22,11 @@ export function tailOf(
   counts: readonly number[],
   minMs = 0,
 ): { readonly count: number; readonly meanMs: number } {
-  let [count, totalMs] = [0, 0];
+  let count = 0;
+  let totalMs = 0;
   for (let at = bucketOf(minMs); at < counts.length; at++) {
-    const [fromMs, toMs] = [Math.max(minMs, startMsOf(at)), startMsOf(at + 1)];
+    const fromMs = Math.max(minMs, startMsOf(at));
+    const toMs = startMsOf(at + 1);
     const part = (counts[at]! * Math.max(0, toMs - fromMs)) / (toMs - startMsOf(at));
     count += part;
     totalMs += (part * (fromMs + toMs)) / 2;

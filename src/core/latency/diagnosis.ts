@@ -127,7 +127,8 @@ function hasHiccups(
   context: Context,
   [lengthMs, shareOf]: readonly [number, Figure],
 ): boolean {
-  const [share = 0, usual] = [shareOf(one), context.elsewhere(one, shareOf)];
+  const share = shareOf(one) ?? 0;
+  const usual = context.elsewhere(one, shareOf);
   if (usual === undefined || lengthMs < 3 * context.targetMs || share < 2 * usual) return false;
   const isOwn = lengthMs > 1.5 * one.longestStallMs || share - usual > 1.5 * one.stalledShare;
   return isOwn && (share - usual) * one.spanMs > (EVENTS_MIN - 0.5) * lengthMs;

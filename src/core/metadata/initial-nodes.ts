@@ -12,7 +12,8 @@ export function missingNodes(state: FormingCluster): number {
 /** Returns why a new cluster refuses writes, or undefined if it waits for no node. */
 export function awaitingNodes(state: FormingCluster): KvError | undefined {
   if (missingNodes(state) === 0) return undefined;
-  const [joined, wanted] = [joinedNodes(state), state.initialNodes];
+  const joined = joinedNodes(state);
+  const wanted = state.initialNodes;
   return new KvError(
     'KV_UNAVAILABLE',
     `the new cluster has ${joined} of ${wanted} nodes, and accepts writes once all have joined; if ${wanted} is wrong, restart any node with the right --initial-nodes`,

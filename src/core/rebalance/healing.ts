@@ -11,7 +11,8 @@ export type HealingChange = ChangeOf<'set-healing' | 'begin-healing' | 'end-heal
 
 /** Checks how long a machine may be down before healing removes it. @throws KvError KV_USAGE */
 export function checkHealAfter(afterMs: number): void {
-  const [min, max] = [LIMITS.healMinAfterMs, LIMITS.healMaxAfterMs];
+  const min = LIMITS.healMinAfterMs;
+  const max = LIMITS.healMaxAfterMs;
   if (Number.isInteger(afterMs) && afterMs >= min && afterMs <= max) return;
   throw badUsage(
     `the wait before healing must be ${formatDuration(min)} to ${formatDuration(max)}: use a time such as 30m`,

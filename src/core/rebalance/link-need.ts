@@ -56,7 +56,8 @@ export function linkReason({ defaultLevel, home, copies }: PlacedLevel, dc: stri
   if (home !== undefined) return `${fails}, because it forwards them to ${home}`;
   if (defaultLevel === 'each-quorum')
     return `${fails}, because each-quorum needs every data centre`;
-  const [total, local] = [totalOf(copies), countIn(copies, dc)];
+  const total = totalOf(copies);
+  const local = countIn(copies, dc);
   const needed = replicasNeeded(defaultLevel, total);
   const when = needed > local ? '' : ` once it also loses ${countOf(local - needed + 1, 'node')}`;
   return `${fails}${when}, because ${defaultLevel} needs ${needed} of ${total} replicas, and ${dc} has ${local}`;

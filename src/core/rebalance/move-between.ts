@@ -20,7 +20,8 @@ export const moveBetween = memoizeLazyPair(function* (now: Placement, after: Pla
   const losses = new Map<NodeId, number>();
   const sources = new Set<NodeId>();
   yield* each(yield* changedPieces(now, after).steps(), ({ start, end }) => {
-    const [old, next] = [now.replicaSetOf(start), after.replicaSetOf(start)];
+    const old = now.replicaSetOf(start);
+    const next = after.replicaSetOf(start);
     const share = distanceBetween(start, end) / RING_SIZE;
     pieces.push({ range: now.ring.rangeIndexOf(start), old, next });
     for (const id of next) if (!old.includes(id)) gains.set(id, (gains.get(id) ?? 0) + share);

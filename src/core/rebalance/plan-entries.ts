@@ -385,7 +385,8 @@ export function limitStreams(
 ): ClusterMetadata {
   const { streamBytesPerSecond: _, ...rest } = state;
   if (bytesPerSecond === undefined) return rest;
-  const [min, max] = [LIMITS.planMinBytesPerSecond, LIMITS.planMaxBytesPerSecond];
+  const min = LIMITS.planMinBytesPerSecond;
+  const max = LIMITS.planMaxBytesPerSecond;
   if (bytesPerSecond < min || bytesPerSecond > max)
     throw new KvError(
       'KV_CONFIG_INVALID',

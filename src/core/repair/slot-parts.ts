@@ -69,7 +69,8 @@ export function differingParts(replicas: readonly LeafHashes[]): readonly PartRu
   for (let i = 0; i < count; i++) {
     if (rest.every((sums) => sameHash(hashAt(sums, i), hashAt(first, i)))) continue;
     const last = runs.at(-1);
-    const [from, to] = [i * width, (i + 1) * width];
+    const from = i * width;
+    const to = (i + 1) * width;
     if (last?.to === from) runs[runs.length - 1] = { from: last.from, to };
     else runs.push({ from, to });
   }

@@ -65,7 +65,9 @@ function centresOf({ members }: Ring, factorOf: (dc: string) => number): Centres
 }
 
 /** The walks that can select a node, in order. */
-const [NEW_RACK, NEW_HOST, NEW_NODE] = [0, 1, 2] as const;
+const NEW_RACK = 0;
+const NEW_HOST = 1;
+const NEW_NODE = 2;
 
 /** One data centre's replicas for a starting point that moves anticlockwise. */
 class NearestReplicas {

@@ -22,7 +22,9 @@ export class RingPieces {
 
   static readonly lazy = memoizeLazyPair(function* (ring: Ring, other: Ring) {
     const starts = new Uint32Array(ring.size + other.size);
-    let [i, j, count] = [0, 0, 0];
+    let i = 0;
+    let j = 0;
+    let count = 0;
     yield* eachIndex(starts.length, () => {
       if (i === ring.size && j === other.size) return;
       const one = i < ring.size ? ring.tokenAt(i) : Infinity;

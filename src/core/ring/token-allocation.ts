@@ -74,7 +74,8 @@ function* sharesWith(allocation: Allocation, peers: readonly number[]): Steps<Jo
 
 function* settledSlots(ring: Ring, peers: readonly number[]): Steps<SettledSlots> {
   const numberOf = new Map(peers.map((member, number) => [member, number]));
-  const [slots, nodes] = [new Int32Array(ring.size), new Uint16Array(ring.size)];
+  const slots = new Int32Array(ring.size);
+  const nodes = new Uint16Array(ring.size);
   let count = 0;
   yield* eachIndex(ring.size, (i) => {
     const node = numberOf.get(ring.ownerAt(i));

@@ -26,7 +26,10 @@ export function encodeContext(dataKey: Uint8Array, clock: VersionVector): Uint8A
 /** Returns a context's clock, or the error for a context that is damaged or of another key. */
 export function decodeContext(dataKey: Uint8Array, bytes: Uint8Array): VersionVector | KvError {
   const context = readFields(bytes, (fields) => {
-    const [format, hi, lo, clock] = [fields.u16(), fields.u32(), fields.u32(), fields.versions()];
+    const format = fields.u16();
+    const hi = fields.u32();
+    const lo = fields.u32();
+    const clock = fields.versions();
     const isIntact = fields.u32() === crc32c(bytes.subarray(0, -CHECKSUM_BYTES)) && fields.isDone;
     return isIntact && format === FORMAT ? { hi, lo, clock } : undefined;
   });

@@ -78,6 +78,7 @@ export async function removeHolds(root: ObjectStore, holds: readonly RestoreHold
 function nameOf(hold: RestoreHold): string {
   const { backup, coversEarlier, untilMs, epoch, restore, clusterId } = hold;
   const cluster = hold.cluster.replaceAll(/[^\w.-]/g, '_').slice(0, 64);
-  const [scope, hours] = [coversEarlier ? 'earlier' : 'only', untilMs / HOLD_RENEWAL_MS];
+  const scope = coversEarlier ? 'earlier' : 'only';
+  const hours = untilMs / HOLD_RENEWAL_MS;
   return [backup, scope, hours, epoch, restore, clusterId, cluster, 'hold'].join('.');
 }

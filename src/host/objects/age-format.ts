@@ -28,7 +28,8 @@ const CIPHER = 'chacha20-poly1305';
 
 /** Returns a new header, and the key of the chunks that follow it. */
 export function makeHeader(key: BackupKey, label: string): { header: Buffer; payloadKey: Buffer } {
-  const [fileKey, nonce] = [randomBytes(16), randomBytes(NONCE_BYTES)];
+  const fileKey = randomBytes(16);
+  const nonce = randomBytes(NONCE_BYTES);
   const share = keyOf(randomBytes(32)).publicKey;
   const wrapped = Buffer.concat(seal(wrappingKey(key, share), chunkNonce(0, false), fileKey));
   const text = `${VERSION}\n-> X25519 ${base64(share)}\n${base64(wrapped)}\n-> kv ${key.id} ${labelMac(key, fileKey, label)}\n\n---`;

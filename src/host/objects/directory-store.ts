@@ -45,7 +45,8 @@ export class DirectoryStore implements ObjectStore {
     use: (content: Content) => Promise<T>,
     { maxBytes = Infinity, isUncached = false }: ReadOptions = {},
   ): Promise<T | undefined> {
-    const [path, fail] = [this.locate(name), this.#failing('read', name)];
+    const path = this.locate(name);
+    const fail = this.#failing('read', name);
     const found = await unlessMissing(stat(path)).catch(fail);
     // Opening a pipe would block.
     if (found?.isFile() === false) throw new KvError('KV_BACKUP_DAMAGED', `${path} is not a file`);

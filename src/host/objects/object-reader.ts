@@ -17,7 +17,8 @@ export function openObject(
   name: string,
   options?: ReadOptions,
 ): Promise<ObjectReader | undefined> {
-  const [opened, closed] = [new Deferred<ObjectReader>(), new Deferred<undefined>()];
+  const opened = new Deferred<ObjectReader>();
+  const closed = new Deferred<undefined>();
   const close = (): Promise<unknown> => {
     closed.resolve(undefined);
     return reading;

@@ -23,7 +23,9 @@ export async function* rechunk(
   const buffer = Buffer.from(
     new (isShared ? SharedArrayBuffer : ArrayBuffer)(Math.min(bytes, size)),
   );
-  let [wanted, filled, total] = [firstSize, 0, 0];
+  let wanted = firstSize;
+  let filled = 0;
+  let total = 0;
   for await (const chunk of chunks) {
     total += chunk.length;
     if (total > bytes) break;

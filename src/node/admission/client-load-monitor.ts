@@ -111,7 +111,8 @@ export class ClientLoadMonitor {
    *     budget      = max(lowest, min(wanted, highest))
    */
   #sample(): void {
-    const [last, now] = [this.#last, this.#parts.totals()];
+    const last = this.#last;
+    const now = this.#parts.totals();
     const spanMs = now.atMs - last.atMs;
     const perMs = (name: keyof Totals): number => (now[name] - last[name]) / spanMs;
     this.#last = now;

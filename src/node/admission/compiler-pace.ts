@@ -52,7 +52,8 @@ export function paceCompiler(parts: CompilerPaceParts): void {
   };
   tasks.onStop(() => hold(false));
   tasks.every(PERIOD_MS, () => {
-    const [before, now] = [last, totals()];
+    const before = last;
+    const now = totals();
     const spanMs = now.atMs - before.atMs;
     const perMs = (name: keyof typeof now): number => (now[name] - before[name]) / spanMs;
     last = now;

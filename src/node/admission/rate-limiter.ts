@@ -15,7 +15,10 @@ const GATHER_MS = 20;
 const SETS = 8192;
 const WAYS = 8;
 /** A key's bucket is its id, the time at which it is full again, and its last use. */
-const [ID, FULL, USED, FIELDS] = [0, 1, 2, 3];
+const ID = 0;
+const FULL = 1;
+const USED = 2;
+const FIELDS = 3;
 
 /** The bucket and the refusals of a namespace. */
 interface Account {

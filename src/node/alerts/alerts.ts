@@ -397,7 +397,8 @@ function otherClusterAlerts(metadata: ClusterMetadata, others: readonly OtherNod
     ),
     ...ids.map((id) => {
       const names = callers.filter(({ clusterId }) => clusterId === id).map(({ name }) => name);
-      const [who, treat] = [names.sort().join(' and '), names.length === 1 ? 'treats' : 'treat'];
+      const who = names.sort().join(' and ');
+      const treat = names.length === 1 ? 'treats' : 'treat';
       const message = `${who} of cluster ${id} ${treat} this node as a member, but it belongs to ${own}: was it started with --init on an empty directory? ${CLIENTS}`;
       return bad({ node: undefined, message, hints: [] });
     }),

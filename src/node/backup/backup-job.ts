@@ -195,7 +195,8 @@ export class BackupJob {
     const { clock } = this.#env;
     const { signal } = this.#stopped;
     const endMs = clock.monotonicMs() + PRUNE_MS;
-    let [left, request] = [nodes, first];
+    let left = nodes;
+    let request = first;
     while (left.length > 0 && clock.monotonicMs() < endMs && !signal.aborted) {
       await eachAtOnce(left, NODES_AT_ONCE, async (one) => {
         try {

@@ -166,7 +166,8 @@ export class RestoreSteps {
     const { recovery, clock, workers } = this.#parts;
     const report = recovery();
     if (report === undefined) return true;
-    const [nowMs, share] = [clock.monotonicMs(), report.back / Math.max(1, report.ranges)];
+    const nowMs = clock.monotonicMs();
+    const share = report.back / Math.max(1, report.ranges);
     const start = (this.#comparing ??= { sinceMs: nowMs, share });
     const gained = share - start.share;
     const leftMs =

@@ -272,7 +272,8 @@ export class Coordinator {
 
   /** A replica that never replies leaves no wait of its own. */
   #noteSilence({ request, startMs }: RunningOperation, error: KvError): void {
-    const [node, endMs] = [silentReplicas(error), this.#parts.clock.monotonicMs()];
+    const node = silentReplicas(error);
+    const endMs = this.#parts.clock.monotonicMs();
     const { waits } = this.#context.router.monitor;
     if (node !== '') waits.note(request.key, { kind: 'no-reply', node, startMs, endMs });
   }

@@ -205,7 +205,8 @@ export class ReadQuorum {
       if (status !== 'replied') continue;
       if (read?.full === true) holder ??= replica;
       newest ??= replica;
-      const [mine, best] = [read?.digest, this.#digestOf(newest)];
+      const mine = read?.digest;
+      const best = this.#digestOf(newest);
       if (!sameDigest(mine, best)) differ = true;
       if (compareDigests(mine, best) > 0) newest = replica;
     }

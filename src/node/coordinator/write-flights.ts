@@ -217,7 +217,8 @@ export class WriteFlights {
 
 /** The last write without a version wins, because this node can give it the highest one. */
 function outranks({ task: later }: Writer, { task: earlier }: Writer): boolean {
-  const [a, b] = [later.request.version, earlier.request.version];
+  const a = later.request.version;
+  const b = earlier.request.version;
   return a === undefined || (b !== undefined && compareVersions(a, b) > 0);
 }
 

@@ -200,7 +200,8 @@ export class FeedStream {
     const sources = this.#sources;
     const startMs = clock.monotonicMs();
     const endMs = startMs + Math.min(FEED_LIMITS.pageWaitMs, (deadlineMs - startMs) / 2);
-    const [wasCaughtUp, members] = [sources.isCaughtUp, scope().state.members.length];
+    const wasCaughtUp = sources.isCaughtUp;
+    const members = scope().state.members.length;
     if (startMs < this.#gatherUntilMs) {
       await tasks.pause(Math.min(this.#gatherUntilMs - startMs, (endMs - startMs) / 2));
       sources.request({ wantsAll: true });
@@ -352,7 +353,8 @@ export class FeedStream {
   /** Returns how many of these sizes the page takes, once its reader has the memory for them. */
   async #makeRoom(sizes: readonly number[], { reserve, deadlineMs }: PageTask): Promise<number> {
     const { pageBytes, smallPageBytes } = SCAN_LIMITS;
-    let [count, bytes] = [0, this.#pageBytes];
+    let count = 0;
+    let bytes = this.#pageBytes;
     for (const size of sizes) {
       if (bytes >= pageBytes || (bytes > 0 && bytes + size > 2 * pageBytes)) break;
       bytes += size;

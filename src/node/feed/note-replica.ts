@@ -149,7 +149,11 @@ export class NoteReplica implements NoteRules {
   ): Promise<Found> {
     const { notes } = this.#parts;
     const entries: NoteEntry[] = [];
-    let [until, untilMs, matched, examined, count] = [after, 0, 0, 0, 8];
+    let until = after;
+    let untilMs = 0;
+    let matched = 0;
+    let examined = 0;
+    let count = 8;
     const isFull = (): boolean => matched >= body.limit || examined >= max;
     do {
       const page = await notes.read(body.feed, until, Math.min(head, until.number + count));

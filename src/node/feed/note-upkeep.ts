@@ -130,7 +130,8 @@ export class NoteUpkeep {
   /** A clock that is wrong, or has jumped within the time to keep, says nothing about an entry's age. */
   #ageRule(skewMs: number): (atMs: number, keepMs: number) => boolean {
     const { clock, liveness } = this.#parts;
-    const [wallMs, nowMs] = [clock.wallMs(), clock.monotonicMs()];
+    const wallMs = clock.wallMs();
+    const nowMs = clock.monotonicMs();
     const seen = (this.#clock ??= { baseMs: wallMs - nowMs, startMs: nowMs, jumpedMs: -Infinity });
     if (Math.abs(wallMs - nowMs - seen.baseMs) > skewMs) seen.jumpedMs = nowMs;
     seen.baseMs = wallMs - nowMs;
@@ -160,7 +161,8 @@ export class NoteUpkeep {
       this.#handover = { name, member, from: oldest, done: oldest, sent: new Map() };
     const handover = this.#handover;
     let entries: NoteEntry[] = [];
-    let [count, start] = [0, this.#pacer.begin()];
+    let count = 0;
+    let start = this.#pacer.begin();
     for (let at = handover.done; at.number < head;) {
       if (tasks.isStopping()) return;
       const upTo = Math.min(head, at.number + this.#pacer.step(FEED_LIMITS.pageEntries));

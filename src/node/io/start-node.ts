@@ -169,7 +169,8 @@ function directoryOptionsOf(
 
 /** The part of the environment that exists before the ports and the store. */
 function processEnv({ log, release }: StartContext) {
-  const [clock, metrics] = [new SystemClock(), new PrometheusMetrics()];
+  const clock = new SystemClock();
+  const metrics = new PrometheusMetrics();
   const { meter, sampler } = createMeasures(clock);
   collectProcessMetrics(metrics.registry, sampler);
   reportDroppedLines(metrics);

@@ -87,7 +87,8 @@ export function* findingsOf(
   const all = measuredFailures(whole.nodes);
   const recent = measuredFailures(evidenceOf(shown, 1, targetMs).nodes);
   const about = (kind: keyof Failures): readonly LatencyFinding[] => {
-    const [past, now] = [all[kind], recent[kind]];
+    const past = all[kind];
+    const now = recent[kind];
     const present = now ? [failureFinding(now, true)] : [];
     if (past === undefined || (past.code === now?.code && past.share < 2 * now.share))
       return present;
@@ -107,7 +108,8 @@ export function* findingsOf(
       hasEffect: at === 0 || one === main,
     });
   });
-  const [failed, rejected] = [about('failures'), about('rejections')];
+  const failed = about('failures');
+  const rejected = about('rejections');
   const isFailing = recent.failures !== undefined || (all.failures?.share ?? 0) > ALLOWED_SHARE;
   const found = [...(isFailing ? failed : []), ...causes, ...rejected];
   const isPartial = only !== undefined || shown.some(({ failure = 'down' }) => failure !== 'down');
@@ -129,7 +131,8 @@ function* sightingsOf(
   const silent = replies.flatMap(({ member, failure, late }) =>
     failure === 'silent' ? { node: member.name, figures: late?.figures } : [],
   );
-  const [now, whole] = [evidenceOf(replies, 1, targetMs), evidenceOf(replies, 0, targetMs)];
+  const now = evidenceOf(replies, 1, targetMs);
+  const whole = evidenceOf(replies, 0, targetMs);
   const times = [
     { evidence: { ...now, silent }, ageMs: 0 },
     ...worstAgesMs.map((ageMs, at) => ({ evidence: evidenceOf(worst, at, targetMs), ageMs })),

@@ -113,7 +113,8 @@ export class LatencyHistory {
   /** Moves the meter's totals into the history. */
   drain(): void {
     const { clock, meter } = this.#parts;
-    const [slot, earlier] = [this.#current(), this.#earlierMeanMs];
+    const slot = this.#current();
+    const earlier = this.#earlierMeanMs;
     const all = slot.peers;
     slot.keepPeers((name) => earlier.get(name) ?? 0);
     if (earlier.size > this.#members().size) earlier.clear();
@@ -136,7 +137,8 @@ export class LatencyHistory {
 
   measure({ fromAgeMs, toAgeMs }: LatencyWindow): MeasuredWindow {
     const current = this.#current();
-    const [fromMs, toMs] = [current.endMs - fromAgeMs, current.endMs - toAgeMs];
+    const fromMs = current.endMs - fromAgeMs;
+    const toMs = current.endMs - toAgeMs;
     const isInside = ({ endMs, spanMs }: Slot): boolean =>
       Math.min(endMs, toMs) - Math.max(endMs - spanMs, fromMs) >=
       Math.min(spanMs, toMs - fromMs) / 2;
@@ -188,7 +190,8 @@ export class LatencyHistory {
   /** Copies the totals that have not been drained. */
   #current(): Slot {
     const { clock, meter, ownId } = this.#parts;
-    const [members, slot] = [this.#members(), new Slot()];
+    const members = this.#members();
+    const slot = new Slot();
     slot.totals.set(meter.totals);
     slot.errors = new Map(meter.errors);
     slot.stall = meter.longestStall;
@@ -208,7 +211,8 @@ export class LatencyHistory {
 }
 
 function operationFigures(slot: Slot, targetMs: number) {
-  const [reads, writes] = [slot.buckets('reads'), slot.buckets('writes')];
+  const reads = slot.buckets('reads');
+  const writes = slot.buckets('writes');
   return {
     reads: tailOf(reads).count,
     writes: tailOf(writes).count,
@@ -239,8 +243,10 @@ function threadFigures(slot: Slot) {
     .filter(({ share }) => share >= 0.001)
     .sort((a, b) => b.share - a.share);
   const freeShare = background.reduce((free, { share }) => free * (1 - share), 1);
-  const [cpuShare, gcShare] = [slot.share('cpuMs'), slot.share('gcMs')];
-  const [throttledShare, stolenShare] = [slot.share('throttledMs'), slot.share('stolenMs')];
+  const cpuShare = slot.share('cpuMs');
+  const gcShare = slot.share('gcMs');
+  const throttledShare = slot.share('throttledMs');
+  const stolenShare = slot.share('stolenMs');
   return {
     cpuShare,
     clientShare: Math.max(0, cpuShare - gcShare) * freeShare,
@@ -261,11 +267,15 @@ function threadFigures(slot: Slot) {
 }
 
 function diskFigures(slot: Slot, targetMs: number) {
-  const [syncs, misses, hits] = [slot.buckets('syncs'), slot.buckets('misses'), slot.sum('hits')];
-  const [allSyncs, cacheMisses] = [tailOf(syncs), tailOf(misses).count];
+  const syncs = slot.buckets('syncs');
+  const misses = slot.buckets('misses');
+  const hits = slot.sum('hits');
+  const allSyncs = tailOf(syncs);
+  const cacheMisses = tailOf(misses).count;
   const slowMs = Math.max(targetMs / 2, LAG_TIMES * lagMsOf(slot));
   const transferMs = slot.sum('syncBytes') / Math.max(1, allSyncs.count) / SYNC_BYTES_PER_MS;
-  const [slowSyncs, slowMisses] = [tailOf(syncs, slowMs + transferMs), tailOf(misses, slowMs)];
+  const slowSyncs = tailOf(syncs, slowMs + transferMs);
+  const slowMisses = tailOf(misses, slowMs);
   return {
     syncs: allSyncs.count,
     syncMeanMs: allSyncs.meanMs,

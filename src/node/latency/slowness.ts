@@ -62,7 +62,8 @@ export class SlownessWatch {
       events.emit({ kind: 'node', severity: isRaised ? 'warn' : 'info', message });
     const slow = slowNodes(name, figures, targetMs);
     for (const node of new Set([...slow.keys(), ...this.#nodes.keys()])) {
-      const [lasting, evidence] = [this.#nodes.get(node) ?? new Lasting<string>(), slow.get(node)];
+      const lasting = this.#nodes.get(node) ?? new Lasting<string>();
+      const evidence = slow.get(node);
       if (lasting.note(evidence, POINTS.clear))
         emit(slow.has(node), `${node} is ${evidence ? `slow: ${evidence}` : 'no longer slow'}`);
       if (lasting.points === 0) this.#nodes.delete(node);

@@ -85,7 +85,9 @@ export class ThreadWatch implements SampleFollower {
     this.#sampler.catchUp();
     const meter = this.#meter;
     const { totals } = meter;
-    const [cpuMs, waitMs, pausedMs] = [totals[AT.cpuMs]!, totals[AT.waitMs]!, totals[AT.pausedMs]!];
+    const cpuMs = totals[AT.cpuMs]!;
+    const waitMs = totals[AT.waitMs]!;
+    const pausedMs = totals[AT.pausedMs]!;
     const processMs = this.#clock.cpuMs?.() ?? 0;
     meter.add('helperMs', Math.max(0, processMs - this.#processMs - cpuMs));
     this.#processMs = processMs;
@@ -116,7 +118,8 @@ export class ThreadWatch implements SampleFollower {
   }
 
   sampled(intervalMs: number, lateMs: number): void {
-    const [meter, before] = [this.#meter, this.#last];
+    const meter = this.#meter;
+    const before = this.#last;
     this.#read();
     const cpuMs = this.#last.cpuMs - before.cpuMs;
     const waitMs = this.#last.waitMs - before.waitMs;

@@ -72,7 +72,8 @@ export function copiesOf(
 /** Merges two sorted lists into one, with the winner of each key. Tombstones take part. */
 export function mergeCopies(left: readonly Copy[], right: readonly Copy[]): readonly Copy[] {
   const merged: Copy[] = [];
-  let [l, r] = [0, 0];
+  let l = 0;
+  let r = 0;
   while (l < left.length && r < right.length) {
     const order = compareBytes(left[l]!.dataKey, right[r]!.dataKey);
     if (order === 0) merged.push(winnerOf(left[l++]!, right[r++]!));

@@ -61,7 +61,8 @@ export function effectsOf({ before, begun, changes }: StartedPlan): readonly Nam
   return userNamespaces(end.namespaces).map((namespace) => {
     const { id } = namespace;
     const was = before.namespaces.find((one) => one.id === id) ?? namespace;
-    const [now, after] = [placedOf(before, was), placedOf(end, namespace)];
+    const now = placedOf(before, was);
+    const after = placedOf(end, namespace);
     const newDcs = dcsIn(after.copies).filter((dc) => countIn(now.copies, dc) === 0);
     const isRequested = changes.some((one) => one.kind === 'replication' && one.namespace === id);
     const linkDcs = dcsBeginningToNeedLink(now, after);

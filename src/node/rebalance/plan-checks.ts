@@ -248,7 +248,8 @@ function rackWarnings({ view: { metadata }, changes }: CheckedPlan): readonly st
   return centresOf(members).flatMap(({ name: dc, nodes }) => {
     if (!nodes.some(({ nodeId }) => moved.has(nodeId))) return [];
     const racks = racksOf(nodes).toSorted((a, b) => a.nodes.length - b.nodes.length);
-    const [small, large] = [racks[0]!, racks[racks.length - 1]!];
+    const small = racks[0]!;
+    const large = racks[racks.length - 1]!;
     const hosts = hostsOf(nodes);
     const split = hosts.find((host) => new Set(host.nodes.map(({ rack }) => rack)).size > 1);
     return [

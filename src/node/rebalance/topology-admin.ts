@@ -137,7 +137,8 @@ export class TopologyAdmin {
   async view(): Promise<TopologyView> {
     const { clock, background } = this.#parts;
     const { epoch, plan } = this.#current().metadata;
-    const [shown, nowMs] = [this.#shown, clock.monotonicMs()];
+    const shown = this.#shown;
+    const nowMs = clock.monotonicMs();
     const isFresh = shown?.view.epoch === epoch && nowMs - shown.atMs < PROGRESS_MS;
     if (isFresh && plan !== undefined && background?.isYielding === true) return shown.view;
     const inputs = await this.#collectInputs();

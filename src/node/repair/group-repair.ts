@@ -154,7 +154,8 @@ export class GroupRepairs {
     const { checkpoint, wait } = this.#waitsOf(signal);
     const owners = group.owners.filter((nodeId) => options.without?.includes(nodeId) !== true);
     const found = this.#findPartners({ ...group, owners }, tries.refusals, { wait, checkpoint });
-    const [queried, partners] = [[...found.keys()], [...found.values()]];
+    const queried = [...found.keys()];
+    const partners = [...found.values()];
     const isEnough = options.isEnough?.(queried) !== false;
     // A sole owner is trivially in sync, and still needs repairs to purge old tombstones.
     const isAlone = partners.length < Math.min(2, group.owners.length);

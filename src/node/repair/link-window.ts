@@ -98,7 +98,8 @@ export class LinkWindow {
 
   async #move(send: Call, fit: Fit): Promise<RepairReply> {
     const [request, bytes] = await this.#line.run(() => this.#takeRoom(fit), full);
-    const [startMs, before] = [this.#clock.monotonicMs(), this.#deliveredBytes];
+    const startMs = this.#clock.monotonicMs();
+    const before = this.#deliveredBytes;
     // One record can be far larger than the window.
     const neededMs = Math.ceil((4 * this.#spanMs() * bytes) / this.#windowBytes);
     const timeoutMs = Math.min(WINDOW.requestMaxMs, Math.max(REPAIR_LIMITS.requestMs, neededMs));

@@ -78,7 +78,8 @@ function planName(groups: readonly RepairGroup[]): string {
 /** Reduces a long plan to its owners and two checksums. Its JSON would take seconds to build. */
 function sumsOf(groups: readonly RepairGroup[]): object {
   const numbers = new Map<NodeId, number>();
-  let [first, second] = [0, 0];
+  let first = 0;
+  let second = 0;
   const add = (value: number): void => {
     first = Math.imul(first ^ value, 0x9e37_79b1) ^ (first >>> 15);
     second = (Math.imul(second, 0x0100_0193) + value) | 0;

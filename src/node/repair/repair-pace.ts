@@ -98,7 +98,8 @@ export class RepairPace {
   #noteLoad(nodeId: NodeId, request: RepairRequestBody, reply: LoadReply): number {
     const { state, pressure, share } = reply.clients;
     const why = state === 'none' ? '' : yieldText(state, share);
-    const [nowMs, rate] = [this.#clock.monotonicMs(), PACE.unscheduled[state] / pressure];
+    const nowMs = this.#clock.monotonicMs();
+    const rate = PACE.unscheduled[state] / pressure;
     const bytesPerSecond = Math.floor(Math.min(rate, PACE.repair.max));
     const unscheduled = rate === Infinity ? {} : { bytesPerSecond, share: 1 - pressure, why };
     this.#note(nodeId, share === undefined ? unscheduled : { share, why });

@@ -40,7 +40,9 @@ export function* planOf(
   isAlive: (nodeId: NodeId) => boolean,
   nameOf: (nodeId: NodeId) => string,
 ): Steps<RepairPlanView> {
-  const [all, partial, blocked] = [new RangeCount(), new RangeCount(), new RangeCount()];
+  const all = new RangeCount();
+  const partial = new RangeCount();
+  const blocked = new RangeCount();
   const ends = new Map<number, number>();
   const byOwner = new Map<NodeId, { node: string; ranges: RangeCount; alive: boolean }>();
   for (const [at, group] of groups.entries()) {
@@ -77,7 +79,8 @@ export function* planOf(
 
 /** Counts each slot once, although the runs of namespaces overlap. `ends` maps a run's start to its end. */
 function coveredSlots(ends: ReadonlyMap<number, number>): number {
-  let [slots, reached] = [0, 0];
+  let slots = 0;
+  let reached = 0;
   for (const from of Uint32Array.from(ends.keys()).sort()) {
     const to = Math.max(reached, ends.get(from) ?? 0);
     slots += to - Math.max(from, reached);
@@ -108,7 +111,8 @@ function slotsOf({ range, key }: RepairScope): readonly LeafRun[] | undefined {
 
 /** Returns all slots that overlap a range. */
 function slotsIn({ start, end }: NonNullable<RepairScope['range']>): readonly LeafRun[] {
-  const [first, last] = [slotStart(start), slotEnd(end)];
+  const first = slotStart(start);
+  const last = slotEnd(end);
   // A range that wraps around into its starting slot covers the whole ring.
   return end <= start && first < last ? leafRunsOf(0, 0) : leafRunsOf(first, last);
 }

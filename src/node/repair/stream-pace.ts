@@ -63,7 +63,8 @@ function pageBytesOf(group: PacedGroup, rate: number): number {
 export function sourceLimit(
   env: PacerEnv,
 ): (read: () => Promise<RepairReply>) => Promise<RepairReply> {
-  const [limit, turns] = [new Pacer(env, PACE.source), new Semaphore(REPAIR_LIMITS.sourcePages)];
+  const limit = new Pacer(env, PACE.source);
+  const turns = new Semaphore(REPAIR_LIMITS.sourcePages);
   const full = () => new KvError('KV_OVERLOADED', 'too many streams are waiting for this node');
   const paid = (page: RepairReply) => limit.pass(repairReplyBytes(page)).then(() => page);
   return (read) => turns.run(() => read().then(paid), full);

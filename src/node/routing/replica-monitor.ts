@@ -187,7 +187,8 @@ export class ReplicaMonitor {
 
   /** Keeps the measurements of the members that remain. */
   #regroup(members: readonly Member[] | undefined): void {
-    const [known, knownDelays] = [this.#observed, this.#delays];
+    const known = this.#observed;
+    const knownDelays = this.#delays;
     this.#members = members;
     this.#observed = new Map();
     this.#delays = new Map();

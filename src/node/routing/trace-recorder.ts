@@ -37,7 +37,8 @@ export class TraceRecorder {
 
   /** Records that nothing was sent to a replica, which is in this state. */
   unsent(node: string, what: string, state: string): void {
-    const [startMs, note] = [this.#sinceStart(), `not sent: ${state}`];
+    const startMs = this.#sinceStart();
+    const note = `not sent: ${state}`;
     this.#steps.push({ node, what, startMs, tookMs: undefined, note, unsent: true });
   }
 

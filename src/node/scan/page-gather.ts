@@ -167,7 +167,8 @@ export class PageGather {
     const { clock, router } = this.#parts.context;
     const { level, body, wideLt, wideReads } = this.#task;
     const { plans, namespace } = this.#placement();
-    const [startMs, timeMs] = [clock.monotonicMs(), this.#remainingMs()];
+    const startMs = clock.monotonicMs();
+    const timeMs = this.#remainingMs();
     const dcs = new Set([...runs.keys()].map((id) => router.monitor.dcOf(id)));
     const lateForMs = (id: NodeId): number | undefined =>
       router.monitor.lateForMs(id, 'page', startMs);

@@ -62,7 +62,8 @@ export class PeerSecurity {
    * required, or when it is optional and the node has peers.
    */
   blockingFault(): CertificateFault | undefined {
-    const [stage, fault] = [this.#stage(), this.#fault()];
+    const stage = this.#stage();
+    const fault = this.#fault();
     if (fault === undefined || stage === 'off') return undefined;
     return stage === 'required' || this.#memberNames().length > 1 ? fault : undefined;
   }

@@ -96,7 +96,8 @@ export function resultOf({ id, result }: Receipt, call: Version): StoredResult {
   const readIsRepeat = (): boolean => fields.isDone || !isSame(fields.version(), call);
   if (fields.u8() === RESULT.applied)
     return { result: fields.list(() => BigInt(text())), isRepeat: readIsRepeat() };
-  const [code, message] = [text(), text()];
+  const code = text();
+  const message = text();
   const condition = fields.optional(() => ({
     index: fields.u16(),
     key: fields.bytes(),

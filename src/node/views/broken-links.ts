@@ -64,7 +64,8 @@ function* reportedLinks(context: ViewContext): Steps<readonly FailingLinks[]> {
 
 function* merge(context: ViewContext, group: readonly FailingLinks[]): Steps<BrokenLinks> {
   const to = new Set<NodeId>();
-  let [count, work] = [0, 0];
+  let count = 0;
+  let work = 0;
   for (const links of group) {
     for (const nodeId of links.to) to.add(nodeId);
     count += links.to.length;

@@ -62,7 +62,9 @@ function* countRanges(view: ClusterView, lacking: UnservedBy): Steps<RangesView>
     stateAt: rangeStates(view, namespaces[0], lacking),
   }));
   const counts = { full: 0, degraded: 0, noQuorum: 0 };
-  let [total, readOnly, work] = [0, 0, 0];
+  let total = 0;
+  let readOnly = 0;
+  let work = 0;
   const without = new Set<readonly Namespace[]>();
   for (const starts of pieceStarts(view)) {
     if (work >= VIEW_LIMITS.rangesAtOnce) {
@@ -94,7 +96,8 @@ function* countRanges(view: ClusterView, lacking: UnservedBy): Steps<RangesView>
 function* pieceStarts(view: ClusterView): Generator<readonly Token[], void, void> {
   const { ring } = view;
   const wrapped: Token[] = [];
-  let [starts, next] = [wrapped, 0];
+  let starts = wrapped;
+  let next = 0;
   for (const start of rangeStarts(view)) {
     if (next < ring.size && start === ring.tokenAt(next)) {
       if (next++ > 0) yield starts;
@@ -108,7 +111,7 @@ function* pieceStarts(view: ClusterView): Generator<readonly Token[], void, void
 /** Yields the tokens of the current and the planned ring, in order and each once. */
 export function* rangeStarts({ ring, planned }: ClusterView): Generator<Token, void, void> {
   const next = planned?.ring ?? ring;
-  for (let [a, b] = [0, 0]; a < ring.size || b < next.size;) {
+  for (let a = 0, b = 0; a < ring.size || b < next.size;) {
     const now = a < ring.size ? ring.tokenAt(a) : Infinity;
     const then = b < next.size ? next.tokenAt(b) : Infinity;
     if (now <= then) a += 1;

@@ -54,12 +54,14 @@ function sharesIn(view: PlannedView, namespace: Namespace): Incremental<Shares> 
 
 function* computeShares(ring: Ring, placement: Placement): Steps<Shares> {
   const { members } = ring;
-  const [racks, hosts] = [placesOf(members, 'rack'), placesOf(members, 'host')];
+  const racks = placesOf(members, 'rack');
+  const hosts = placesOf(members, 'host');
   const strips = members.map(() => new Array<number>(STRIP_CELLS).fill(0));
   // One set for each lowest member, because a single large set stalls when it grows.
   const distinct = members.map(() => new Set<string>());
   const replicas = new Uint16Array(placement.width);
-  let [spanningRacks, spanningHosts] = [0, 0];
+  let spanningRacks = 0;
+  let spanningHosts = 0;
   for (let index = 0; index < ring.size; index++) {
     if (index > 0 && index % VIEW_LIMITS.rangesAtOnce === 0) yield;
     for (let at = 0; at < replicas.length; at++) replicas[at] = placement.memberAt(index, at);

@@ -108,7 +108,8 @@ async function count(
 function heldRange(parts: TombstonesViewParts, group: RepairGroup, isDue: boolean): HeldRange {
   const { store, ownId, liveness, nameOf } = parts;
   const { namespace, owners, runs } = group;
-  const [first, last] = [runs[0], runs.at(-1)];
+  const first = runs[0];
+  const last = runs.at(-1);
   const values = runs.flatMap((run) => store.watermarks.within(namespace, run));
   const watermarkMs = Math.min(...values.map(({ value }) => value));
   const away = owners.filter((id) => id !== ownId && liveness.stateOf(id) !== 'up');

@@ -220,7 +220,8 @@ export class SplitRun {
   #keep(pieces: readonly Piece[], replies: readonly Reply[]): void {
     this.#hasSucceeded = true;
     for (const [index, { step, at, repeats = [] }] of pieces.entries()) {
-      const [reply, all] = [replies[index]!, this.#replies[step]!];
+      const reply = replies[index]!;
+      const all = this.#replies[step]!;
       all[at] = reply;
       // A delete counts a key once.
       if (this.#isWrite) continue;

@@ -117,7 +117,8 @@ export function* withFields(
     return { hash, existing: 0, missing: positions.size };
   const pieces: Uint8Array[] = [];
   const add = (position: number): number => {
-    const [field, value] = [fields[position]!, values[position]];
+    const field = fields[position]!;
+    const value = values[position];
     if (value === undefined) return 0;
     pieces.push(lengthOf(field), field, lengthOf(value), value);
     return 2 * LENGTH_BYTES + field.length + value.length;

@@ -24,7 +24,8 @@ export function encodeReply(reply: Reply, protocol: number): Buffer {
     return encoded('integer', integer.writeBigInt64LE(BigInt(reply)), [integer]);
   }
   if ('text' in reply) {
-    const [{ kind }, text] = [reply, Buffer.from(reply.text)];
+    const { kind } = reply;
+    const text = Buffer.from(reply.text);
     return encoded(kind === 'error' || kind === 'status' ? kind : 'bulk', text.length, [text]);
   }
   if ('kind' in reply && !('items' in reply)) return encoded('null', 0, []);

@@ -96,7 +96,8 @@ class DraftHost implements LuaHost {
   }
 
   outcomeOf(result: Buffer): ScriptOutcome {
-    const [kind, rest] = [result.toString('latin1', 0, 1), result.subarray(1)];
+    const kind = result.toString('latin1', 0, 1);
+    const rest = result.subarray(1);
     if (kind === 'I') return { kind: 'invalid', message: rest.toString() };
     if (kind === 'L') throw new LuaStop('reply');
     const reply =
@@ -112,7 +113,8 @@ class DraftHost implements LuaHost {
   /** Whether a limit of kv ended the script, which may have caught the error and passed it on. */
   #isRefused(reply: Uint8Array): boolean {
     if (reply[0] !== ERROR) return false;
-    const [text, refusal] = [utf8Decode(reply), this.#refusal];
+    const text = utf8Decode(reply);
+    const refusal = this.#refusal;
     if (text.includes("attempt to call field 'acl_check_cmd'")) return true;
     return refusal !== undefined && (refusal.isLast || text.includes(refusal.text));
   }

@@ -141,7 +141,8 @@ class LuaThread {
   }
 
   async #stop(outcome: ScriptOutcome): Promise<void> {
-    const [worker, pending] = [this.#worker, this.#pending];
+    const worker = this.#worker;
+    const pending = this.#pending;
     this.#watchdog?.cancel();
     this.#watchdog = undefined;
     this.#worker = undefined;

@@ -135,7 +135,8 @@ export class LuaVm {
       args.length,
       keyCount,
     );
-    const [at, length] = [this.#memory.readUInt32LE(result), this.#memory.readUInt32LE(result + 4)];
+    const at = this.#memory.readUInt32LE(result);
+    const length = this.#memory.readUInt32LE(result + 4);
     const reply = decodeBulk(this.#memory.subarray(at, at + length));
     // The prelude catches every error of a script, unless its memory was overwritten.
     if (reply === undefined) throw new LuaStop('stack');

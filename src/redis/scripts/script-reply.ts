@@ -29,7 +29,8 @@ export function numberText(number: number): string {
   if (Number.isInteger(number) && Math.abs(number) < INT64_END) return `${BigInt(number)}`;
   const scientific = number.toExponential();
   const [mantissa = '', power] = scientific.split('e');
-  const [digits, exponent] = [mantissa.replace(/\D/g, ''), Number(power)];
+  const digits = mantissa.replace(/\D/g, '');
+  const exponent = Number(power);
   const zeros = exponent + 1 - digits.length;
   if (zeros >= 0) return zeros < 8 ? mantissa.replace('.', '') + '0'.repeat(zeros) : scientific;
   return zeros > -7 || Math.abs(exponent) < 4 ? `${number}` : scientific;

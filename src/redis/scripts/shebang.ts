@@ -11,7 +11,9 @@ export interface Script {
 
 /** Only `no-writes` has an effect: kv has no memory limit, stale replicas or slots. */
 const FLAGS = ['no-writes', 'allow-oom', 'allow-stale', 'no-cluster', 'allow-cross-slot-keys'];
-const [HASH, BANG, LINE_FEED] = [0x23, 0x21, 0x0a];
+const HASH = 0x23;
+const BANG = 0x21;
+const LINE_FEED = 0x0a;
 const LINE_BYTES_MAX = 1_024;
 
 /** Reads the shebang of a script, if it has one. */

@@ -84,7 +84,10 @@ export class KeyCounts {
 
 /** Estimates a large database from the share of the ring that its first keys fill. */
 async function countKeys(pages: Pages, nowMs: number, isLate: () => boolean): Promise<KeyCount> {
-  let [seen, keys, expiring, ttlMs] = [0, 0, 0, 0];
+  let seen = 0;
+  let keys = 0;
+  let expiring = 0;
+  let ttlMs = 0;
   let last = { token: -1, keys: 0 };
   for await (const { entries, progress } of pages) {
     seen += entries.length;

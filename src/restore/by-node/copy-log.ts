@@ -113,13 +113,16 @@ async function copySegment(files: LogFolder, copy: SegmentCopy): Promise<number>
   if (!hasHeader(segment, header)) throw damaged('a damaged header');
   await files.create(name, new Uint8Array(SEGMENT_HEADER));
   const heads = lane.heads.take(Math.floor(segment.bytes * LOG_LIMITS.keyFileShare));
-  let [headBytes, corruptValues, frameBytes] = [0, 0, 0];
+  let headBytes = 0;
+  let corruptValues = 0;
+  let frameBytes = 0;
   for (let from = SEGMENT_HEADER; from < segment.bytes;) {
     const length = Math.min(segment.bytes - from, Math.max(frameBytes, WINDOW_BYTES));
     const window = await read(copy, from, length);
     let at = 0;
     for (; from + at < segment.bytes; at += frameBytes) {
-      const [rest, position] = [window.subarray(at), from + at];
+      const rest = window.subarray(at);
+      const position = from + at;
       const sizes = readFrameHeader(rest);
       frameBytes = FRAME_HEADER + (sizes ? sizes.directoryBytes + sizes.bodyBytes : 0);
       const fits = position + frameBytes <= segment.bytes && window.length === length;

@@ -169,7 +169,8 @@ export class InFlight {
     if (writers.includes(this.#own) ? !writers.includes(source) : source !== this.#own) return;
     const open = address.kind === STATE_KIND.open ? decodeOpen(at.key, value) : undefined;
     const head = address.kind === STATE_KIND.head ? decodeHead(at.key, value) : undefined;
-    const [ballot, version] = [(open ?? head)?.ballot, (open?.proposal ?? head)?.version];
+    const ballot = (open ?? head)?.ballot;
+    const version = (open?.proposal ?? head)?.version;
     if (ballot === undefined || version === undefined || ballot.ms <= this.#settledMs) return;
     if (++this.#votes > VOTES_MAX)
       throw needsMerge(this.#backup.id, 'has too many recent serial writes for one node to merge');

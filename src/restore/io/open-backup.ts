@@ -60,7 +60,8 @@ export async function withBackup<T>(
   use: (source: RestoreSource) => Promise<T>,
 ): Promise<T> {
   const { tempDir, share, dryRun } = request;
-  const [files, folder] = [new RestoreFiles(), new DiskWorkFolder(tempDir, share)];
+  const files = new RestoreFiles();
+  const folder = new DiskWorkFolder(tempDir, share);
   const keeper = new HoldKeeper();
   const state = { isComplete: false, hasFailed: false };
   const complete = (): void => void (state.isComplete = true);

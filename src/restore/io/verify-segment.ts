@@ -40,7 +40,8 @@ export async function verifySegment(
 
 async function damageIn(content: Content, segment: BackupSegment): Promise<string | undefined> {
   const { number, seed, bytes } = segment;
-  const [size, read] = [content.bytes, forwardReads(content)];
+  const size = content.bytes;
+  const read = forwardReads(content);
   if (size < bytes) return `has ${size} of its ${bytes} bytes`;
   const reader = new SegmentReader(
     { read: (_name, position, length) => read(position, length) },

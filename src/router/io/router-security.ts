@@ -156,7 +156,8 @@ export class RouterSecurity {
 
   /** Reads the certificate files now. */
   reload(): void {
-    const [directory, running] = [this.#directory, this.#running];
+    const directory = this.#directory;
+    const running = this.#running;
     if (directory === undefined || running === undefined) return;
     const before = directory.generation();
     directory.reload();

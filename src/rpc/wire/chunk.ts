@@ -20,7 +20,8 @@ const AROUND_BYTES = 64;
 
 /** Reads the fields of a Chunk that the reader has entered. */
 export function readChunk(reader: ProtoReader): Chunk {
-  let [id, index] = [0, 0];
+  let id = 0;
+  let index = 0;
   let last = false;
   let part: Uint8Array = new Uint8Array(0);
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
@@ -59,7 +60,8 @@ export function cutIntoChunks(
 export function cutBetweenFields(frame: Uint8Array, messageBytes: number): Uint8Array[] {
   const reader = new ProtoReader(frame);
   const parts: Uint8Array[] = [];
-  let [from, to] = [0, 0];
+  let from = 0;
+  let to = 0;
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     reader.skip(tag);
     if (reader.position - from > messageBytes && to > from) {

@@ -71,7 +71,10 @@ export class RepairCodec implements PeerCodec<RepairRequest, RepairReply | KvErr
   }
 
   readRecord(reader: ProtoReader): void {
-    let [dataKey, record, savedBytes, length] = [NO_BYTES, NO_BYTES, 0, 0];
+    let dataKey = NO_BYTES;
+    let record = NO_BYTES;
+    let savedBytes = 0;
+    let length = 0;
     for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
       if (tag === 10) dataKey = reader.view();
       else if (tag === 18) record = reader.view();

@@ -60,7 +60,8 @@ function writeEntry(writer: ProtoWriter, entry: ScannedKey): void {
 /** @throws KvError if the entry is malformed */
 export function entryFromMessage(entry: ScanEntry): ScannedKey {
   const { sizeBytes } = entry;
-  const [key, context] = [keptBytes(entry.key), entry.context && keptBytes(entry.context)];
+  const key = keptBytes(entry.key);
+  const context = entry.context && keptBytes(entry.context);
   const newest = valueOf(entry);
   const siblings = entry.siblings && [...entry.siblings.older.map(valueOf), newest];
   return { key, sizeBytes, siblings, context, ...newest };

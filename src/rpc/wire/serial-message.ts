@@ -126,7 +126,9 @@ function readRequestBody(fields: FieldReader): SerialRequestBody {
         range: readRange(fields),
       };
     case 'prepare': {
-      const [ballot, keys, ids] = [fields.version(), fields.list(bytes), fields.list(bytes)];
+      const ballot = fields.version();
+      const keys = fields.list(bytes);
+      const ids = fields.list(bytes);
       const range = readRange(fields);
       if (ids.at(-1)?.length !== 0) return { kind, ballot, keys, ids, range };
       return { kind, ballot, keys, ids: ids.slice(0, -1), onlyDeletes: true, range };
@@ -167,7 +169,9 @@ function writeRange(fields: FieldWriter, range: PartitionRange | undefined): Fie
 
 function readRange(fields: FieldReader): PartitionRange | undefined {
   if (fields.isDone) return undefined;
-  const [gte, lt, prefix] = [fields.bytes(), fields.bytes(), fields.bytes()];
+  const gte = fields.bytes();
+  const lt = fields.bytes();
+  const prefix = fields.bytes();
   if (Math.min(gte.length, lt.length) < DATA_KEY_HEADER)
     throw new MalformedFields('an invalid range');
   return { gte, lt, prefix, wantsValues: fields.u8() !== 0 };

@@ -174,7 +174,8 @@ export class PageBudget {
 
   /** Gives the memory of unread pages to those who starve, but never to a user who holds more. */
   #reclaim(): void {
-    const [shares, nowMs] = [this.#shares, this.#clock.monotonicMs()];
+    const shares = this.#shares;
+    const nowMs = this.#clock.monotonicMs();
     const evicted: PageHolder[] = [];
     const unread = [...this.#held]
       .filter(([, { bytes }]) => bytes > SCAN_LIMITS.smallPageBytes)

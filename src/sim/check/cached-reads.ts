@@ -85,7 +85,8 @@ export function* behindOwnHistory(key: KeyHistory): Generator<Violation> {
 
 /** Finds the first item for which `holds` is true, given that it is true for all later ones. */
 function firstIndex<T>(items: readonly T[], holds: (item: T) => boolean): number {
-  let [low, high] = [0, items.length];
+  let low = 0;
+  let high = items.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
     if (holds(items[middle]!)) high = middle;

@@ -69,7 +69,8 @@ export class FeedWatch {
       cluster.running()[0]!.node.admin.namespaces.change(change, CALL_MS),
       CALL_MS,
     );
-    const [live, absent] = [this.#consumer(1), this.#consumer(2)];
+    const live = this.#consumer(1);
+    const absent = this.#consumer(2);
     const workers = [1, 2].map((index) => this.#consumer(2 + index, { index, count: 2 }));
     this.#copies.push([live], [absent], workers);
     await scheduler.settle(absent.catchUp(), CALL_MS);
@@ -126,7 +127,8 @@ export class FeedWatch {
     for (const consumers of this.#copies) {
       const copy = new Map(consumers.flatMap((one) => [...one.copy]));
       for (const key of new Set([...stored.keys(), ...copy.keys()])) {
-        const [own, wanted] = [stateOf(copy.get(key)), stored.get(key) ?? stateOf(undefined)];
+        const own = stateOf(copy.get(key));
+        const wanted = stored.get(key) ?? stateOf(undefined);
         const where = `${key} in the copy of ${consumers.map(({ name }) => name).join(' and ')}`;
         if (own === wanted) continue;
         const isLate = (value: Expiring): boolean =>

@@ -34,7 +34,8 @@ export function* measureRingGrowth({
   seed,
 }: RingMeasurementOptions): Generator<number, RingMeasurement, undefined> {
   const name = `ring, seed ${seed}`;
-  let [ring, next] = [Ring.of([]), Ring.of([])];
+  let ring = Ring.of([]);
+  let next = Ring.of([]);
   for (const grown of growRing(layout, { nodes: nodes + 1, seed: name })) {
     [ring, next] = [next, grown];
     yield grown.members.length;

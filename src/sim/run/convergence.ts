@@ -178,7 +178,8 @@ function mayGo(
  */
 function isSameCopy(dataKey: Uint8Array, a: Uint8Array, b: Uint8Array): boolean {
   if (equalBytes(a, b)) return true;
-  const [one, other] = [decodeRecord(dataKey, a), decodeRecord(dataKey, b)];
+  const one = decodeRecord(dataKey, a);
+  const other = decodeRecord(dataKey, b);
   if (typeof one !== 'object' || typeof other !== 'object') return false;
   const isSwept = one.tombstone !== other.tombstone && one.expiresAtMs !== undefined;
   return (

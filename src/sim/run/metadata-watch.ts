@@ -79,7 +79,8 @@ export class MetadataWatch {
     }
     // Fast path: all nodes apply the same entries the same way, so field order rarely differs.
     if (known.text === this.#textOf(metadata)) return;
-    const [one, other] = [canonicalJson(known.metadata), canonicalJson(metadata)];
+    const one = canonicalJson(known.metadata);
+    const other = canonicalJson(metadata);
     if (one !== other)
       this.#report(run, `disagrees with another node on epoch ${epoch}: ${differing(one, other)}`);
   }

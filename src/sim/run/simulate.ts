@@ -301,7 +301,8 @@ class Simulation {
 
   #newInjector(): FaultInjector {
     const { seed } = this.#options;
-    const [disk, calls] = [chanceOf(seed, 'disk'), chanceOf(seed, 'calls')];
+    const disk = chanceOf(seed, 'disk');
+    const calls = chanceOf(seed, 'calls');
     return new FaultInjector(this.#world, chanceOf(seed, 'faults'), {
       diskMs: (step) => diskMs(disk, step),
       join: () => this.#ring.joinNow(),

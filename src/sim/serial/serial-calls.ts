@@ -79,7 +79,8 @@ async function scan(client: KvClient, tag: string): Promise<SerialOutcome> {
     if (values.size > 0 && entries.length > 0) return { kind: 'not_applied', code: 'two pages' };
     for (const entry of entries) values.set(entry.keyText(), entry.text());
   }
-  const [a = '', b = ''] = [values.get(keyOf(tag, 'a')), values.get(keyOf(tag, 'b'))];
+  const a = values.get(keyOf(tag, 'a')) ?? '';
+  const b = values.get(keyOf(tag, 'b')) ?? '';
   return { kind: 'scanned', a, b, version: '' };
 }
 

@@ -13,7 +13,8 @@ export function trafficCounts(
   history: readonly HistoryOperation[],
   routerFaults: number,
 ): TrafficCounts {
-  let [mergedWrites, cacheHits] = [0, 0];
+  let mergedWrites = 0;
+  let cacheHits = 0;
   for (const { end } of history) {
     if (end?.result.kind === 'written' && end.result.overwrittenBy !== undefined) mergedWrites += 1;
     if (end?.result.kind === 'read' && (end.result.ageMs ?? 0) > 0) cacheHits += 1;

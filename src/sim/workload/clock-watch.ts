@@ -81,7 +81,8 @@ export class ClockWatch {
       Math.max(followedMs, ...this.#clocks.uncompared(), ...this.#clocks.believed()),
       monoMs,
     );
-    const [lowestMs, highestMs] = [Math.min(...nodes), Math.max(...nodes)];
+    const lowestMs = Math.min(...nodes);
+    const highestMs = Math.max(...nodes);
     const isFarOff = highestMs - lowestMs > FOLLOWED_MS;
     const usedMs = isFarOff ? this.#highestMs + HYBRID_AHEAD_MS : highestMs;
     if (this.#expiryMs - usedMs > this.#setBackMs + SET_BACK_MS)
@@ -100,7 +101,8 @@ export class ClockWatch {
   }
 
   #notePeaks(): void {
-    const [times, monoMs] = [this.#clocks.nodes(), this.#clocks.monotonicMs()];
+    const times = this.#clocks.nodes();
+    const monoMs = this.#clocks.monotonicMs();
     for (const [i, host] of (this.#clocks.hosts?.() ?? []).entries())
       this.#peaks.set(host, Math.max(this.#peaks.get(host) ?? 0, times[i]! - monoMs));
   }

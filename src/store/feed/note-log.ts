@@ -101,7 +101,8 @@ export class NoteLog implements Derivation {
       const { feed, id, oldest: number = 0, inherited = 0 } = format.decodeChain(key, value);
       const oldestKey = format.entryKey(feed, number);
       const oldest = format.decodeEntry(oldestKey, await storage.get(oldestKey));
-      let [last, endBytes]: [number, number | undefined] = [0, undefined];
+      let last = 0;
+      let endBytes: number | undefined = undefined;
       const newest = { ...format.entriesOf(feed), reverse: true, limit: 1 };
       for await (const entry of storage.iterate(newest)) {
         last = format.numberOfEntry(entry.key);

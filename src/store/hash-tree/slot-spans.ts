@@ -2,7 +2,11 @@ import type { Span } from '../../core/hash-tree/spans.js';
 import type { Hash64 } from '../../stdx/hash64.js';
 
 /** The words of a span: where its start ends in the bytes, its record count, and its hash. */
-const [END, RECORDS, HI, LO, WORDS] = [0, 1, 2, 3, 4];
+const END = 0;
+const RECORDS = 1;
+const HI = 2;
+const LO = 3;
+const WORDS = 4;
 
 /** The spans of one slot, in order. They are packed, because a node may hold over a million. */
 export class SlotSpans {
@@ -41,7 +45,9 @@ export class SlotSpans {
   /** Returns the slot's record count and leaf, as its spans give them. */
   total(): Omit<Span, 'start'> {
     const words = this.#words;
-    let [records, hi, lo] = [0, 0, 0];
+    let records = 0;
+    let hi = 0;
+    let lo = 0;
     for (let at = 0; at < words.length; at += WORDS) {
       records += words[at + RECORDS]!;
       hi ^= words[at + HI]!;
@@ -79,13 +85,15 @@ export class SlotSpans {
 
   /** Replaces the spans in [from, to). Starts that were returned earlier stay valid. */
   splice(from: number, to: number, spans: readonly Span[]): void {
-    const [head, tail] = [this.#offsetOf(from), this.#offsetOf(to)];
+    const head = this.#offsetOf(from);
+    const tail = this.#offsetOf(to);
     const growth = spans.reduce((sum, { start }) => sum + start.length, head - tail);
     const starts = new Uint8Array(this.#starts.length + growth);
     const words = new Uint32Array((this.length + from - to + spans.length) * WORDS);
     starts.set(this.#starts.subarray(0, head));
     words.set(this.#words.subarray(0, from * WORDS));
-    let [offset, at] = [head, from * WORDS];
+    let offset = head;
+    let at = from * WORDS;
     for (const { start, records, hash } of spans) {
       starts.set(start, offset);
       offset += start.length;

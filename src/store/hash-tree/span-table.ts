@@ -166,7 +166,8 @@ export class SpanTable implements Watch {
       const second = [index, index + 1].find((one) => this.#joinsPrevious(spans, one));
       if (second === undefined) break;
       index = second - 1;
-      const [a, b] = [spans.at(index), spans.at(second)];
+      const a = spans.at(index);
+      const b = spans.at(second);
       const both = { start: a.start, records: a.records + b.records, hash: xorOf(a.hash, b.hash) };
       this.replace(slot, [both], { from: index, to: second + 1 });
     }

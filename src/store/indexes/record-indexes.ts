@@ -32,7 +32,8 @@ export function entriesOfRecord({
   readonly after: RecordHead | undefined;
 }): BatchOperation[] {
   const operations: BatchOperation[] = [];
-  const [wasAtMs, isAtMs] = [valueExpiresAtMs(before), valueExpiresAtMs(after)];
+  const wasAtMs = valueExpiresAtMs(before);
+  const isAtMs = valueExpiresAtMs(after);
   if (wasAtMs !== undefined && wasAtMs !== isAtMs)
     operations.push({ type: 'del', key: expiryKey({ expiresAtMs: wasAtMs, dataKey }) });
   if (isAtMs !== undefined)

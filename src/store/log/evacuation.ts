@@ -260,7 +260,8 @@ export class Evacuation {
       entries: pacer.step(STEP_ENTRIES),
       wantedBytes: pacer.step(limits.moveBytes),
     });
-    let [page, max] = [emptyPage(), nextMax()];
+    let page = emptyPage();
+    let max = nextMax();
     for await (const frame of this.#openReader().frames(keyFileBytes)) {
       if (typeof frame === 'number') {
         this.hasGap = true;

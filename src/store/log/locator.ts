@@ -101,7 +101,8 @@ export class Locator {
     let bytes = 0;
     for (const [at, record] of this.records.entries()) {
       if (record === undefined) continue;
-      const [operation, { place }] = [this.operations[at]!, record];
+      const operation = this.operations[at]!;
+      const { place } = record;
       const after = operation.kind === 'put' ? (operation.original?.savedBytes ?? 0) : 0;
       bytes += after - (latest.get(record) ?? (typeof place === 'object' ? place.savedBytes : 0));
       latest.set(record, after);

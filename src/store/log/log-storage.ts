@@ -76,10 +76,8 @@ export class LogStorage extends LogReads implements RecordStorage, LogUpkeep {
 
   constructor(parts: LogStorageParts) {
     const { index, files } = parts;
-    const [places, proposals] = [
-      new PlaceCache(parts.limits.placeCacheBytes),
-      new ProposalEntries(index),
-    ];
+    const places = new PlaceCache(parts.limits.placeCacheBytes);
+    const proposals = new ProposalEntries(index);
     super({ files, places, proposals, onScanError: (error) => this.#failIfDamaged(error) });
     this.#parts = parts;
     const locating = { index, places, proposals, isRebuildable: () => this.isRebuildable() };

@@ -76,7 +76,8 @@ export class SegmentHolds {
    */
   async pinnedBelow(segments: readonly Segment[]): Promise<number> {
     const newestHeld = Math.max(0, ...[...this.#holds].map(({ newest }) => newest));
-    let [low, high] = [0, segments.length];
+    let low = 0;
+    let high = segments.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
       const { number } = segments[middle]!;

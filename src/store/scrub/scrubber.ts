@@ -349,7 +349,8 @@ export class Scrubber {
     const ids = [namespace, ...this.#parts.namespaces().filter((id) => id !== namespace)];
     const keys = ids.map((id) => this.#parts.keysOf?.(id));
     const isCounted = !keys.includes(undefined);
-    let [done, total] = [0, 0];
+    let done = 0;
+    let total = 0;
     for (const [at, id] of ids.entries()) {
       const weight = 1 + (isCounted ? (keys[at] ?? 0) : 0);
       total += weight;

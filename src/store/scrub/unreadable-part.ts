@@ -27,7 +27,8 @@ export async function unreadablePart(
   namespaces: readonly number[],
 ): Promise<UnreadablePart> {
   const first = placeOf(from);
-  let [low, step] = [first, 1];
+  let low = first;
+  let step = 1;
   while (low + step < LAST_PLACE && !(await isReadable(store, low + step))) {
     low += step;
     step *= 2;

@@ -128,7 +128,8 @@ export class KeyBrowser {
     const { source, target } = this.#parts;
     const { namespace } = browse;
     const entries: ListedKey[] = [];
-    let [cursor, progress] = [from, 0];
+    let cursor = from;
+    let progress = 0;
     for (let pages = 0; pages < BATCH.pages && this.#isWanted(browse); pages++) {
       const page = await source.scan({ namespace, prefix, cursor, limit: BATCH.keys }, target());
       entries.push(...page.entries);

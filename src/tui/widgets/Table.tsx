@@ -146,7 +146,8 @@ const Scrollbar = memo((window: Window): ReactNode => {
 function withRoomForArrow<Row>(column: Column<Row>, orders: boolean): Column<Row> {
   if (column.sort === undefined) return column;
   const smallest = textWidth(column.title) + 1;
-  const [min, max] = [Math.max(column.min, smallest), Math.max(column.max, smallest)];
+  const min = Math.max(column.min, smallest);
+  const max = Math.max(column.max, smallest);
   return { ...column, min, max, drop: orders ? 0 : column.drop };
 }
 

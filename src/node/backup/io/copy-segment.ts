@@ -98,7 +98,8 @@ async function checksumOf(
   { bytes, newFrom, transfer, isDataDisk }: ReadOptions,
   write?: (chunk: Uint8Array, end: number) => Promise<void>,
 ): Promise<number> {
-  let [at, checksum] = [0, 0];
+  let at = 0;
+  let checksum = 0;
   const pacer = isDataDisk ? transfer.pacer : undefined;
   const file = await UncachedFile.open(path);
   try {

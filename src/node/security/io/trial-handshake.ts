@@ -16,7 +16,8 @@ export async function trialHandshake(
 ): Promise<string | undefined> {
   const options = { minVersion: 'TLSv1.3', rejectUnauthorized: false, ...files } as const;
   const server = createServer({ requestCert: true, ...options });
-  const [up, down] = [new PassThrough(), new PassThrough()];
+  const up = new PassThrough();
+  const down = new PassThrough();
   const socket = Duplex.from({ readable: down, writable: up });
   const client = connect({ socket, checkServerIdentity: () => undefined, ...options });
   const signal = AbortSignal.timeout(HANDSHAKE_MS);

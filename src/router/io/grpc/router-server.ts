@@ -114,7 +114,8 @@ export class RouterServer {
     const { clock, random } = this.#parts;
     const peer = remoteOf(connection.socket);
     const ageMs = ROUTER_LIMITS.connectionAgeMs * (0.9 + 0.2 * random.nextFloat());
-    let [streams, isDue] = [0, false];
+    let streams = 0;
+    let isDue = false;
     // Node.js closes a connection after GOAWAY, and its next keepalive ping ends the open calls.
     const moveIfDue = (): void => {
       if (!isDue || streams > 0) return;

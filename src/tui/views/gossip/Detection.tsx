@@ -123,7 +123,8 @@ function stepsOf(
   rounds: readonly ProbeView[],
 ): readonly Span[] {
   const { name, liveness, heartbeatAgeMs } = peer;
-  const [isUp, isDown] = [liveness === 'up', liveness === 'down'];
+  const isUp = liveness === 'up';
+  const isDown = liveness === 'down';
   const failed = rounds.filter(({ alive }) => !alive).length;
   const age = formatAge(heartbeatAgeMs + elapsedMs(state));
   const last = shownFacts(state).gossip.at(-1);

@@ -121,7 +121,8 @@ interface AxisProps {
 /** Labels the start, the verdict and the present. The verdict has priority where they collide. */
 function Axis({ spanMs, width, verdict }: AxisProps): ReactNode {
   const { pointer } = useGlyphs();
-  const [since, down] = [`-${formatElapsed(spanMs)}`, `down ${pointer}`];
+  const since = `-${formatElapsed(spanMs)}`;
+  const down = `down ${pointer}`;
   const before = verdict === undefined ? width - 'now'.length : verdict + 1 - down.length;
   return (
     <Box width={width} flexShrink={0}>

@@ -68,11 +68,9 @@ function Figures({ view, nowMs, width, isBrief }: FiguresProps): ReactNode {
   const [shard] = view.shards;
   if (shard === undefined) return null;
   const [log, garbage] = logFacts(shard);
-  const [index, compaction, scrub] = [
-    indexFact(shard),
-    compactionFact(view, shard),
-    scrubFact(shard, nowMs),
-  ];
+  const index = indexFact(shard);
+  const compaction = compactionFact(view, shard);
+  const scrub = scrubFact(shard, nowMs);
   if (isBrief)
     return (
       <>

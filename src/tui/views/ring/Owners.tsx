@@ -63,7 +63,8 @@ export function Replicas({
   return replicas.map((owner, at) => {
     // The record was fetched once, but the node's state is live.
     const node = nodeRows(state).byName.get(owner.node) ?? owner;
-    const [mark, word] = [stateMark(node.state), stateSpan(node.state, node.forMs)];
+    const mark = stateMark(node.state);
+    const word = stateSpan(node.state, node.forMs);
     const copy = (owner.version ?? newest) < newest ? 'stale' : heldCopy(owner, atMs);
     const isWrong = copy === 'missing' || copy === 'corrupt' || copy === 'stale';
     return (

@@ -264,7 +264,8 @@ function* isLargeWhole(block: FilePart, content?: Uint8Array): FileCheck<boolean
   return sum === unmasked(stored, 0);
 }
 
-const [DELETION, VALUE] = [0, 1];
+const DELETION = 0;
+const VALUE = 1;
 
 /**
  * Whether LevelDB can still read a data block: its entries parse, and their keys ascend from above
@@ -294,7 +295,9 @@ function readKeys(content: Uint8Array, before?: Uint8Array, last?: Uint8Array): 
   while (!fields.isAtEnd) {
     // LevelDB seeks to restart points, so those entries must hold full keys.
     const isRestart = readU32le(content, end + 4 * restart) === fields.position;
-    const [shared, unshared, valueBytes] = [fields.varint(), fields.varint(), fields.varint()];
+    const shared = fields.varint();
+    const unshared = fields.varint();
+    const valueBytes = fields.varint();
     if (shared > (isRestart ? 0 : previous.length)) return false;
     const rest = fields.take(unshared);
     fields.skip(valueBytes);
@@ -311,7 +314,8 @@ function readKeys(content: Uint8Array, before?: Uint8Array, last?: Uint8Array): 
 
 /** Orders by user key, then newest first. */
 export function compareKeys(a: Uint8Array, b: Uint8Array): number {
-  const [endA, endB] = [a.length - KEY_SUFFIX_BYTES, b.length - KEY_SUFFIX_BYTES];
+  const endA = a.length - KEY_SUFFIX_BYTES;
+  const endB = b.length - KEY_SUFFIX_BYTES;
   for (let i = 0; i < endA && i < endB; i++) if (a[i] !== b[i]) return a[i]! - b[i]!;
   if (endA !== endB) return endA - endB;
   for (let i = KEY_SUFFIX_BYTES - 1; i >= 0; i--) {

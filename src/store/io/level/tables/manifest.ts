@@ -18,7 +18,10 @@ export const BLOCK_BYTES = 32 * 1024;
 export const HEADER_BYTES = 7;
 /** Bytes to checksum while searching for a record before yielding to the event loop. */
 const SUMMED_AT_ONCE = 512 * 1024;
-const [FULL, FIRST, MIDDLE, LAST] = [1, 2, 3, 4];
+const FULL = 1;
+const FIRST = 2;
+const MIDDLE = 3;
+const LAST = 4;
 
 /** Field tags of a MANIFEST record. Only the table tags matter here. */
 const TAG = {
@@ -127,7 +130,9 @@ export class Manifest {
 }
 
 function readTable(fields: VarintReader): ListedTable {
-  const [level, number, bytes] = [fields.varint(), fields.varint(), fields.varint()];
+  const level = fields.varint();
+  const number = fields.varint();
+  const bytes = fields.varint();
   // Copy, so that a table does not keep the whole record alive.
   const start = fields.take(fields.varint()).slice();
   const lastKey = fields.take(fields.varint()).slice(0, -KEY_SUFFIX_BYTES);
