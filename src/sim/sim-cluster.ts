@@ -111,6 +111,7 @@ export class SimCluster {
     Pick<
       NodeOptions,
       | 'acceptLoss'
+      | 'logOrder'
       | 'trust'
       | 'handleAdmin'
       | 'backupFiles'
