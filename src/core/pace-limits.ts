@@ -191,7 +191,7 @@ export const PACE = {
   },
   receipts: { work: 'expiry', bytesPerSecond: 16 * MIB },
   serialHeads: { work: 'cleanup', bytesPerSecond: 16 * MIB, aged: SLOW_AGEING },
-  cleanup: { work: 'cleanup', bytesPerSecond: 16 * MIB, stepDivisor: 4, aged: SLOW_AGEING },
+  cleanup: { work: 'cleanup', bytesPerSecond: 16 * MIB, stepDivisor: 16, aged: SLOW_AGEING },
   purge: {
     work: 'repair',
     bytesPerSecond: 4 * MIB,

@@ -73,10 +73,24 @@ export interface HeadEntry {
   readonly head: ValueHead;
 }
 
+/** The location of a value in the log. */
+export interface Place {
+  readonly segment: number;
+  readonly position: number;
+  readonly length: number;
+  /** How much longer the value was before compression; 0 if it is not compressed. */
+  readonly savedBytes: number;
+  /**
+   * The first bytes and checksum of a large value. Undefined for a small value, which the index
+   * stores whole.
+   */
+  readonly head: Uint8Array | undefined;
+}
+
 /** A record as a scan of the index saw it. */
 export interface SeenEntry extends HeadEntry {
-  /** Its bytes in the index. */
-  readonly indexed: Uint8Array;
+  /** Undefined if its entry is damaged, or holds a value of format 1. */
+  readonly place: Place | undefined;
   /** The frames that the index had taken since startup when the scan began. */
   readonly frames: number;
 }

@@ -29,8 +29,8 @@ import { compactRemoved } from './compact-removed.js';
 import { endWhenCutOff } from './cut-off.js';
 
 /** Maximum records, other entries and index bytes per page. A record needs no lookup. */
-const PAGE_RECORDS = 256;
-const PAGE_ENTRIES = 64;
+const PAGE_RECORDS = 1024;
+const PAGE_ENTRIES = 256;
 const PAGE_BYTES = 256 * 1024;
 
 export type RemovalStore = BackgroundStore & Pick<Store, 'scanSeen' | 'remove' | 'engine'>;

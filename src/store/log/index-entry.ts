@@ -1,21 +1,10 @@
 import { RECORD_HEAD } from '../../core/version/record-codec.js';
+import type { Place } from '../../env/storage.js';
 import { concatBytes, readU32be, writeU32be } from '../../stdx/bytes.js';
 import { crc32c } from '../../stdx/crc32c.js';
 import { transientBytes } from '../../stdx/transient-bytes.js';
 
-/** The location of a value in the log. */
-export interface Place {
-  readonly segment: number;
-  readonly position: number;
-  readonly length: number;
-  /** How much longer the value was before compression; 0 if it is not compressed. */
-  readonly savedBytes: number;
-  /**
-   * The first bytes and checksum of a large value. Undefined for a small value, which the index
-   * stores whole.
-   */
-  readonly head: Uint8Array | undefined;
-}
+export type { Place };
 
 /** The length of the value as it was written. */
 export function plainLength({ length, savedBytes }: Place): number {

@@ -69,9 +69,7 @@ export class Locator {
   }
 
   #placeIfCurrent(seen: SeenEntry | undefined): KnownPlace | undefined {
-    if (seen === undefined || !this.#parts.places.isUnchanged(seen.key, seen.frames))
-      return undefined;
-    return decodeIndexEntry(seen.key, seen.indexed)?.place;
+    return seen && this.#parts.places.isUnchanged(seen.key, seen.frames) ? seen.place : undefined;
   }
 
   /**

@@ -16,7 +16,7 @@ import { placeOf } from './locator.js';
 import type { PlaceCache } from './place-cache.js';
 import type { ProposalEntries } from './proposal-entries.js';
 import { isRecordKey } from './record-keys.js';
-import { headOf, headsIn, lengthOf, valueOrPlace, ValueReader } from './value-reader.js';
+import { headOf, headsIn, lengthOf, seenOf, valueOrPlace, ValueReader } from './value-reader.js';
 
 /** Maximum entries and value bytes per page of an iteration. A small step needs only the first. */
 const PAGE = { entries: 256, firstBytes: 64 * 1024, bytes: 256 * 1024 };
@@ -103,12 +103,7 @@ export class LogReads {
 
   iterateSeen(range: KeyRange): AsyncIterable<SeenEntry> {
     const { frames } = this.#places;
-    const convert = ({ key, value }: StorageEntry): SeenEntry => ({
-      key,
-      head: headOf(key, value),
-      indexed: value,
-      frames,
-    });
+    const convert = (entry: StorageEntry): SeenEntry => seenOf(entry, frames);
     return headsIn(this.#proposals.iterate(range), convert, this.#onScanError);
   }
 

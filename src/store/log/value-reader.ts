@@ -3,6 +3,7 @@ import type {
   HeadEntry,
   LogFolder,
   PageEntry,
+  SeenEntry,
   StorageEntry,
   ValueHead,
 } from '../../env/storage.js';
@@ -143,7 +144,17 @@ export function valueOrPlace(key: Uint8Array, held: Uint8Array): Uint8Array | Pl
 
 /** Returns a value's head from its bytes in the index. */
 export function headOf(key: Uint8Array, held: Uint8Array): ValueHead {
-  const entry = entryOf(key, held);
+  return headIn(entryOf(key, held));
+}
+
+/** Returns a record's head and its place, for a scan that began after so many `frames`. */
+export function seenOf({ key, value }: StorageEntry, frames: number): SeenEntry {
+  const entry = entryOf(key, value);
+  const place = entry instanceof Uint8Array ? undefined : entry.place;
+  return { key, head: headIn(entry), place, frames };
+}
+
+function headIn(entry: IndexEntry | Uint8Array): ValueHead {
   return entry instanceof Uint8Array
     ? { length: entry.length, bytes: entry }
     : { length: plainLength(entry.place), bytes: entry.value ?? entry.place.head ?? UNREADABLE };

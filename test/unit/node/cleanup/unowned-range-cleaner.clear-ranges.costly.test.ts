@@ -21,8 +21,11 @@ beforeEach(async () => {
   under = await ClearUnderTest.open();
 });
 
-/** Fills the run with records of all kinds, by default more than one page of them. */
-async function fill(count = 600): Promise<void> {
+/** More than two pages. */
+const RECORDS = 2_100;
+
+/** Fills the run with records of all kinds. */
+async function fill(count = RECORDS): Promise<void> {
   const shapes = Array.from({ length: count }, (_, i) => {
     const at = { token: inRun(i), name: `k${i}`, ms: 10 + (i % 7) };
     if (i % 3 === 0) return { ...at, tombstone: true };
@@ -46,8 +49,8 @@ describe('clearing ranges', () => {
   it('removes records of every kind, with their index entries and hashes', async () => {
     await fill();
     await under.complete();
-    expect(await under.cleared([RUN])).toBe(600);
-    expect(under.removed).toBe(600);
+    expect(await under.cleared([RUN])).toBe(RECORDS);
+    expect(under.removed).toBe(RECORDS);
     expect(under.slots()).toEqual([]);
     expect(indexEntries(under)).toEqual([]);
     await rootsAreThoseOfAnEmptyStore();
@@ -173,8 +176,8 @@ describe('clearing ranges', () => {
           gte: keyAt({ token: 0 }),
           lt: keyAt({ namespace: 2, token: 0 }),
         });
-        if (left.length < 600) expect(watermark?.value).toBe(0);
-        if (left.length > 0 && left.length < 600) crashes += 1;
+        if (left.length < RECORDS) expect(watermark?.value).toBe(0);
+        if (left.length > 0 && left.length < RECORDS) crashes += 1;
         expect(indexEntries(under)).toEqual(wantedEntries(under));
         under.removed = 0;
         expect(await under.cleared([RUN])).toBe(left.length);
@@ -196,8 +199,8 @@ describe('a clear', () => {
     abort.abort();
     await failure;
     const { removed } = under;
-    expect(removed).toBeLessThan(600);
-    expect(await under.cleared([RUN])).toBe(600 - removed);
+    expect(removed).toBeLessThan(RECORDS);
+    expect(await under.cleared([RUN])).toBe(RECORDS - removed);
   });
 
   it('does nothing if it is already aborted', async () => {

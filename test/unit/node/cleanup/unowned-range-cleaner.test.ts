@@ -73,12 +73,14 @@ describe('the unowned range cleaner', () => {
     const clears = (): Promise<number> =>
       under.cleaner.clear(1, slots, new AbortController().signal);
     const sentMs = await timeOf(false, clears);
-    expect(await timeOf(true, clears)).toBeLessThan(5 * sentMs);
+    const requestedMs = await timeOf(true, clears);
+    // The pages of an idle node are sixteen times as large.
+    expect(requestedMs).toBeLessThan(20 * sentMs);
     await under.scheduler.advance(5_000);
     const lateMs = await timeOf(true, () => {
       under.cleaner.start();
     });
-    expect(lateMs).toBeGreaterThan(40 * sentMs);
+    expect(lateMs).toBeGreaterThan(8 * requestedMs);
   });
 
   it("follows each namespace's own replication", async () => {
