@@ -36,7 +36,8 @@ async function planAt(bytesPerSecond: number) {
       liveness: { stateOf: () => 'up' },
       tasks,
       store: under.store,
-      fetch: (nodeIds) => Promise.resolve(new Map(nodeIds.map((id) => [id, reportOf(id)]))),
+      fetch: (nodeIds: readonly string[]) =>
+        Promise.resolve(new Map(nodeIds.map((id) => [id, reportOf(id)]))),
     } as unknown as ConstructorParameters<typeof PlanTracker>[0]);
     tracker.start();
     return tracker;
