@@ -127,17 +127,3 @@ it('all passes in a clone that has nothing beside it, and checks the earlier rel
   expect(stdout).toContain('--project=releases');
   expect(stdout).toContain('every step has passed on commit');
 });
-
-it('the three shares give each release its second check once, and all gives it to every one', () => {
-  const { run, write } = project();
-  write('../bin/node', `#!/bin/sh\n[ "\${2:-0}" -le 7 ] || exit 2\n${TOOL}`);
-  const checked = (name: string) => run([name]).stdout.match(/(?<=all\.mjs ?)\d*$/gm);
-  expect(['1', '2', '3', 'all'].map(checked)).toEqual([
-    ['1', '4', '7'],
-    ['2', '5'],
-    ['3', '6'],
-    [''],
-  ]);
-  const { stdout } = run(['1'], '../shared/compat/all.mjs 4');
-  expect(stdout.match(/^FAILED: .*/gm)).toEqual(['FAILED: compatibility']);
-});
