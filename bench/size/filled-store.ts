@@ -11,13 +11,20 @@ import { openStore, type OpenedStore } from '../../src/store/open-store.js';
 import type { Store } from '../../src/store/store.js';
 import { benchEnv } from '../storage/store.js';
 
-const IN_FLIGHT = 4096;
+/** Both must fit into the writer's queue. */
+const IN_FLIGHT = { records: 4096, bytes: 8 * 2 ** 20 };
 /** Earlier than any write of a client. */
 const FILLED_MS = Date.UTC(2020, 0);
 
 export interface Entry {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
+}
+
+interface Filling {
+  readonly count: number;
+  readonly ms?: number;
+  readonly namespace?: number;
 }
 
 /** Opens the store of a data directory in this process, as a node does. */
@@ -42,10 +49,10 @@ export function inDefault(key: Uint8Array): DataKey {
   return { namespace: DEFAULT_NAMESPACE.id, token: tokenOf(key), key };
 }
 
-/** Writes `count` entries to the default namespace, several times as fast as a client can. */
+/** Writes `count` entries, several times as fast as a client can. */
 export function fill(
   store: Store,
-  { count, ms = FILLED_MS }: { readonly count: number; readonly ms?: number },
+  { count, ms = FILLED_MS, namespace = DEFAULT_NAMESPACE.id }: Filling,
   entryOf: (n: number) => Entry,
 ): Promise<void> {
   const version = { ms, logical: 0, writerHi: 1, writerLo: 1 };
@@ -53,7 +60,7 @@ export function fill(
     let [next, left] = [0, count];
     const put = (): void => {
       const { key, value } = entryOf(next++);
-      const place = inDefault(key);
+      const place = { namespace, token: tokenOf(key), key };
       const record = encodeRecord(
         encodeDataKey(place, transientBytes),
         { version, tombstone: false, value },
@@ -65,6 +72,7 @@ export function fill(
         else if (next < count) put();
       });
     };
-    while (next < Math.min(count, IN_FLIGHT)) put();
+    const width = Math.min(IN_FLIGHT.records, IN_FLIGHT.bytes / entryOf(0).value.length);
+    while (next < Math.min(count, width)) put();
   });
 }

@@ -8,20 +8,23 @@ import { DataSet } from '../support/data-set.js';
 import { positiveOf, sizeOf } from '../support/flags.js';
 import { startRealCluster } from '../support/real-cluster.js';
 import { printReport } from '../support/report.js';
-import { STEPS, type Life, type Progress } from './life/steps.js';
+import type { Life, Progress } from './life/life.js';
+import { STEPS } from './life/steps.js';
 
 /**
  * Takes one node with `--keys` values through its life: fill, kill and start, serve from a cold cache,
- * give half to a second node and free that space, back up, and drop the namespace. `--dir` keeps the
- * data and the results, so that the next run continues with the first unfinished step. `--until`
- * ends after a step, and `--release` measures an earlier release. It needs Linux, and 1.6 times the
- * size of the store on the disk.
+ * give half to a second node, free that space, back up, rebuild the index, and drop the namespace.
+ * `--dir` keeps the data and the results until the last step, so that the next run continues with the
+ * first unfinished one. `--until` ends after a step, and `--release` measures an earlier release that
+ * has today's data format. With `--idle`, the cleanup and the drop have no clients beside them.
+ * It needs Linux, and 1.6 times the size of the store on the disk.
  */
 const { values: flags } = parseArgs({
   options: {
     keys: { type: 'string', default: '50000000' },
     size: { type: 'string', default: '520B' },
     seconds: { type: 'string', default: '30' },
+    idle: { type: 'boolean', default: false },
     dir: { type: 'string' },
     until: { type: 'string', default: 'drop' },
     release: { type: 'string' },
@@ -42,7 +45,7 @@ const file = join(dir, 'progress.json');
 mkdirSync(dir, { recursive: true });
 const progress: Progress = existsSync(file)
   ? (JSON.parse(readFileSync(file, 'utf8')) as Progress)
-  : { filled: 0, fillSeconds: 0, fillCpuSeconds: 0, rows: {} };
+  : { filled: 0, putUs: [], fullBytes: 0, steps: {} };
 const save = (): void => writeFileSync(file, JSON.stringify(progress));
 
 const launcher = commit === undefined ? undefined : await earlierBuild(commit);
@@ -51,14 +54,14 @@ const cluster = await startRealCluster(nodes, launcher, { keptIn: dir });
 const client = cluster.client();
 try {
   const measureMs = 1000 * positiveOf('--seconds', flags.seconds);
-  const life: Life = { cluster, client, data, dir, measureMs, progress, save };
+  const life: Life = { cluster, client, data, dir, measureMs, isIdle: flags.idle, progress, save };
   for (const [name, step] of Object.entries(STEPS).slice(0, names.indexOf(flags.until) + 1)) {
-    if (name in progress.rows) continue;
+    if (name in progress.steps) continue;
     process.stderr.write(`${name}\n`);
-    progress.rows[name] = await step(life);
+    progress.steps[name] = await step(life);
     save();
   }
-  const rows = Object.entries(progress.rows).flatMap(([step, figures]) =>
+  const rows = Object.entries(progress.steps).flatMap(([step, figures]) =>
     Object.entries(figures).map(([figure, value]) => ({ step, figure, value })),
   );
   printReport(`one node, ${data.keys} values of ${formatSize(valueBytes)}`, rows, flags);
@@ -66,4 +69,5 @@ try {
   await client.close();
   await cluster.stop();
   if (flags.dir === undefined) rmSync(root, { recursive: true });
+  else if (names.every((name) => name in progress.steps)) rmSync(dir, { recursive: true });
 }

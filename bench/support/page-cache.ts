@@ -1,31 +1,30 @@
-import { execFile } from 'node:child_process';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { promisify } from 'node:util';
 
 const run = promisify(execFile);
-const DROP = ['dd', 'if={}', 'iflag=nocache', 'count=0', 'status=none'];
-const AGAIN_MS = 1_000;
+/** A file that a node deletes meanwhile makes only its own `dd` fail. */
+const DROP =
+  'find "$0" -ignore_readdir_race -type f -exec dd if={} iflag=nocache count=0 status=none ";"';
+/** Each file takes a process, so the pause grows with their number. It ends with the benchmark. */
+const AGAIN = `while kill -0 $PPID; do ${DROP}; sleep $((1 + $(ls "$0" | wc -l) / 25)); done`;
 
 /** Drops the files under a directory from the page cache. It needs Linux. */
 export async function dropFromPageCache(directory: string): Promise<void> {
   await run('sync', ['--file-system', directory]);
-  await dropCleanPages(directory);
+  await run('sh', ['-c', DROP, directory]);
 }
 
-/** Keeps the files under a directory out of the page cache while `work` runs. */
+/**
+ * Keeps the files under a directory out of the page cache while `work` runs. One shell does that,
+ * because starting a process would pause the benchmark's own client each time.
+ */
 export async function keepingCold<T>(directory: string, work: () => Promise<T>): Promise<T> {
-  const ended = new AbortController();
-  const dropping = (async (): Promise<void> => {
-    while (!ended.signal.aborted) {
-      await dropCleanPages(directory);
-      await sleep(AGAIN_MS);
-    }
-  })();
-  const [result] = await Promise.all([work().finally(() => ended.abort()), dropping]);
-  return result;
-}
-
-async function dropCleanPages(directory: string): Promise<void> {
-  // A file that a node deletes meanwhile makes only its own `dd` fail.
-  await run('find', [directory, '-ignore_readdir_race', '-type', 'f', '-exec', ...DROP, ';']);
+  const dropping = spawn('sh', ['-c', AGAIN, directory], { stdio: 'ignore' });
+  await once(dropping, 'spawn');
+  try {
+    return await work();
+  } finally {
+    dropping.kill();
+  }
 }
