@@ -21,6 +21,9 @@ export interface EventKind {
   readonly run: (scene: Scene) => Promise<void>;
 }
 
+/** `kv bench` fills a namespace and drops it. This one is large enough for the log to be collected. */
+const DROPPED = '--keys 10000 --value-size 2KiB --rate 10 --warmup 0s --duration 1s'.split(' ');
+
 /** One round. The events between `join` and `decommission` have a fourth node. */
 export const EVENTS: readonly EventKind[] = [
   {
@@ -50,11 +53,16 @@ export const EVENTS: readonly EventKind[] = [
 
 /**
  * Stops each node as soon as the one before has written its ready file. An upgrade first asks whether
- * that is safe, as `kv cluster restart` does in the manual's procedure.
+ * that is safe, as `kv cluster restart` does in the manual's procedure. A node that changes its release
+ * stops in the middle of a cleanup.
  */
 async function roll({ cluster, step }: Scene, build: Build = cluster.build): Promise<void> {
   for (const node of cluster.nodes) {
     if (node.isOld) await cluster.command('node', 'safe-to-stop', node.name, '--wait');
+    if (node.isOld !== build.isOld) {
+      step('dropping a namespace');
+      await cluster.command('bench', ...DROPPED);
+    }
     step(`stopping ${node.name}`);
     await node.stop('SIGTERM');
     step(`starting ${node.name}`);
