@@ -7,6 +7,7 @@ const FOLDERS = {
     'builds',
     'mission',
     'node-share',
+    'rates',
     'peers',
     'redis',
     'changes',

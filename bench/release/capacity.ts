@@ -1,6 +1,16 @@
 import { GOAL_P99_MS } from '../../src/cli/bench/rate-search.js';
 import { casesOf } from './headlines.js';
-import { count, duration, number, paragraphs, rounded, table } from './markdown.js';
+import {
+  count,
+  duration,
+  failures,
+  number,
+  paragraphs,
+  rounded,
+  source,
+  table,
+  text,
+} from './markdown.js';
 import { finished, rowsWith, rowWith, type Results } from './results.js';
 
 /** The worked example of docs/operating/capacity.md, counted over all replicas. */
@@ -27,7 +37,7 @@ const SEGMENT_BYTES = 256 * 2 ** 20;
 const REMOVAL_BYTES = [182e9, 420e9];
 
 /** The passages that are computed from the figures. */
-export const CAPACITY = { machines: () => count(MACHINES), sizes, nodes, times };
+export const CAPACITY = { machines: () => count(MACHINES), rates, sizes, nodes, times };
 
 /** The writes and reads a second that one node served as a replica, or zeros if it missed the target. */
 function ratesOf(results: Results): readonly [writes: number, reads: number] {
@@ -37,6 +47,26 @@ function ratesOf(results: Results): readonly [writes: number, reads: number] {
   const isQuick = p99s.length > 0 && Math.max(...p99s) < GOAL_P99_MS;
   const isHeld = isQuick && number(rowWith(run, 'rounds', 'all').failed) === 0;
   return isHeld ? [number(load.writes), number(load.reads)] : [0, 0];
+}
+
+function rates(results: Results): string {
+  const run = finished(results, 'rates');
+  const all = rowsWith(run, 'load');
+  const cells = (size: string, load: string): readonly string[] => {
+    const row = all.find((one) => one.size === size && one.load === load);
+    const isMissed = load === 'quick' && number(row?.p99Ms) >= GOAL_P99_MS;
+    const rate = count(Number(number(row?.perSecond).toPrecision(2)));
+    return isMissed ? ['none', ''] : [rate, `${rounded(row?.p99Ms)} ms`];
+  };
+  const rows = [...new Set(all.map(({ size }) => text(size)))].map((size) => [
+    size.replace(/(?<=\d)(?=\D)/, ' '),
+    ...cells(size, 'quick'),
+    ...cells(size, 'highest'),
+  ]);
+  return paragraphs(
+    table('Values: | Rate with a p99 below 10 ms: | Its p99: | Highest rate: | Its p99:', rows),
+    `${failures(all.map(({ failed }) => failed))} ${source(run)}`,
+  );
 }
 
 /** Half of a machine's memory is left to the page cache. */
@@ -63,7 +93,7 @@ function sizes(results: Results): string {
 }
 
 /** The nodes that serve the example's load, or undefined if the measured one missed the target. */
-export function nodesNeeded(results: Results): number | undefined {
+function nodesNeeded(results: Results): number | undefined {
   const [writes, reads] = ratesOf(results);
   if (writes === 0) return undefined;
   return Math.ceil(Math.max(EXAMPLE.writes / writes, EXAMPLE.reads / reads));
@@ -89,7 +119,7 @@ function nodes(results: Results): string {
     members > NODES_MAX
       ? `**A ring holds only ${count(NODES_MAX)} nodes, so this load needs faster cores.**`
       : members > NODES_CHECKED &&
-          `That is more than the ${count(NODES_CHECKED)} nodes that kv has been checked with.`,
+          `That is more than the ${count(NODES_CHECKED)} nodes for which kv's costs have been counted.`,
   );
 }
 
@@ -139,6 +169,6 @@ function times(results: Results): string {
         MACHINE.records / rebuilt,
       ),
     ]),
-    `Removing a dead machine with four nodes takes ${removal}, if [the busiest node](../reference/capacity.md#racks-and-vnodes) of three racks receives at the rate of such a join.`,
+    `Removing a dead machine with four nodes takes ${removal}. That assumes three racks, and that [the node which receives most](../reference/capacity.md#racks-and-vnodes) does so as fast as in a join.`,
   );
 }

@@ -54,7 +54,7 @@ function conditions(results: Results): string {
 }
 
 /** The p99 of the writes and of the reads in some rounds of a case. */
-function p99sOf({ rows }: Report, rounds: 'counted' | 'all' | 'floor'): readonly number[] {
+export function p99sOf({ rows }: Report, rounds: 'counted' | 'all' | 'floor'): readonly number[] {
   return ['write', 'read'].map((operation) =>
     number(rows.find((row) => row.rounds === rounds && row.operation === operation)?.p99Ms),
   );

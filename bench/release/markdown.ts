@@ -24,6 +24,7 @@ export function rounded(field: unknown): string {
 }
 
 export function duration(seconds: number): string {
+  if (seconds < 100) return `${rounded(seconds)} seconds`;
   if (seconds < 3_600) return `${rounded(seconds / 60)} minutes`;
   const hours = seconds / 3_600;
   return hours < 72 ? `${rounded(hours)} hours` : `${rounded(hours / 24)} days`;

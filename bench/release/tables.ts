@@ -1,4 +1,5 @@
 import { latencyPlot, RATES, type Point } from '../requests/peers/latency-plot.js';
+import { largeNode } from './large-node.js';
 import { count, failures, number, paragraphs, rounded, source, table, text } from './markdown.js';
 import { finished, rowsWith, rowWith, type Results } from './results.js';
 
@@ -11,6 +12,7 @@ export const TABLES = {
   feed,
   restore,
   scale,
+  life: largeNode,
   refill,
   members,
 };

@@ -29,7 +29,7 @@ function runOf(reports: readonly Report[], other: Partial<Run> = {}): Run {
 }
 
 function caseOf(name: string, p99Ms: number, noResult?: string): Report {
-  const rows = ['counted', 'all'].flatMap((rounds) => [
+  const rows = ['counted', 'all', 'floor'].flatMap((rounds) => [
     { rounds, operation: 'write', p99Ms: 1, failed: 0 },
     { rounds, operation: 'read', p99Ms },
   ]);
@@ -98,46 +98,57 @@ describe('the figures of a release', () => {
       .find((cells) => cells[1]?.includes(goal))
       ?.slice(2, 4);
 
-  it.each([
-    [[9.97, 2], undefined, ['Up to 9.97 ms', 'yes']],
-    [[10, 2], undefined, ['Up to 10 ms', '**no**']],
-    [[9, 2], 'no work', ['Up to 9.0 ms, with no result for join', 'not shown']],
-    [[37, 2], 'no work', ['Up to 37 ms, with no result for join', '**no**']],
-  ])(
-    'call a goal met only if every case counted and stayed below it: %j, %s',
-    (p99s, flaw, cells) => {
-      const work = runOf([caseOf('scan', p99s[0]!)], { command: 'mission --case scan' });
-      const plans = runOf([caseOf('join', p99s[1]!, flaw)], { command: 'mission --case join' });
-      expect(goalOf('during a repair', { work, plans })).toEqual(cells);
-    },
-  );
+  /** Results in which every case of the latency goal has a p99 of 5 ms, except those given. */
+  function latencies(cases: Readonly<Record<string, Report>>): Results {
+    const run = (...names: readonly string[]): Run =>
+      runOf(
+        names.map((name) => cases[name] ?? caseOf(name, 5)),
+        { command: `mission --case ${names.join()}` },
+      );
+    const total = { verdict: 'passed', lastHalfWriteP99Ms: 5, lastHalfReadP99Ms: 5 };
+    return {
+      steady: run('steady'),
+      variants: run('disk'),
+      work: {
+        ...run('scan'),
+        reports: [cases.again ?? caseOf('steady', 5), ...run('scan').reports],
+      },
+      plans: run('join'),
+      soak: runOf([cases.soak ?? { rows: [total] }]),
+    };
+  }
 
-  it('judge the steady load by its median round', () => {
-    const report = { ...caseOf('steady', 14), medianWriteP99Ms: 7, medianReadP99Ms: 4 };
-    const cells = ['7.0 ms for writes, 4.0 ms for reads', 'yes'];
-    expect(goalOf('A p99 latency', { steady: runOf([report]), work: runOf([]) })).toEqual(cells);
+  const slowSoak = { rows: [{ verdict: 'passed', lastHalfWriteP99Ms: 80, lastHalfReadP99Ms: 5 }] };
+  const medians = { medianWriteP99Ms: 7, medianReadP99Ms: 4 };
+
+  it.each([
+    [{ scan: caseOf('scan', 9.97) }, 'Up to 9.97 ms during', 'yes'],
+    [{ scan: caseOf('scan', 10) }, 'Up to 10 ms during', '**no**'],
+    [{ join: caseOf('join', 2, 'no work') }, 'Up to 5.0 ms during', 'not shown'],
+    [{ scan: caseOf('scan', 37), join: caseOf('join', 2, 'no work') }, 'Up to 37 ms', '**no**'],
+    [{ soak: slowSoak }, 'Up to 80 ms during', '**no**'],
+    [{ steady: { ...caseOf('steady', 14), ...medians } }, '7.0 ms from memory', 'yes'],
+    [{ again: caseOf('steady', 12) }, '12 ms from memory', '**no**'],
+    [{ again: caseOf('steady', 12, 'noise') }, '5.0 ms from memory', 'yes'],
+    [{ disk: caseOf('disk', 4, 'noise') }, 'No result from disk', 'not shown'],
+    [
+      { disk: caseOf('disk', 17) },
+      '17 ms from disk, where a bare Node.js server took 17',
+      '**no**',
+    ],
+  ])('call the latency goal met only if every case counted and met it: %#', (cases, text, met) => {
+    expect(goalOf('under 10 ms', latencies(cases))).toEqual([expect.stringContaining(text), met]);
   });
 
-  it.each([
-    [4, 9, undefined, ['1.0 ms for writes, 4.0 ms for reads', 'yes']],
-    [4, 12, 'noise', ['1.0 ms for writes, 4.0 ms for reads', 'yes']],
-    [11, 12, undefined, ['1.0 ms for writes, 11 ms for reads', '**no**']],
-    [
-      4,
-      12,
-      undefined,
-      [expect.stringMatching(/4.0 ms .* 12 ms in another run$/), '**not always**'],
-    ],
-    [
-      11,
-      9,
-      undefined,
-      [expect.stringMatching(/11 ms .* 9.0 ms in another run$/), '**not always**'],
-    ],
-  ])('say if two runs of the steady load disagree: %d, %d, %s', (...[first, next, flaw, cells]) => {
-    const steady = runOf([caseOf('steady', first)]);
-    const work = runOf([caseOf('steady', next, flaw)], { command: 'mission --case restart' });
-    expect(goalOf('A p99 latency', { steady, work })).toEqual(cells);
+  it('give the rate with a p99 below 10 ms beside the highest, or say that there is none', () => {
+    const rows = [
+      { size: '1KB', load: 'quick', perSecond: 3_120, p99Ms: 8.4, failed: 0 },
+      { size: '1KB', load: 'highest', perSecond: 20_400, p99Ms: 41, failed: 0 },
+      { size: '10KB', load: 'quick', perSecond: 10, p99Ms: 12, failed: 0 },
+      { size: '10KB', load: 'highest', perSecond: 5_000, p99Ms: 99, failed: 0 },
+    ];
+    const table = written('rates', { rates: runOf([{ rows }]) }).after.replaceAll(' ', '');
+    expect(table).toContain('|1KB|3,100|8.4ms|20,000|41ms|\n|10KB|none||5,000|99ms|');
   });
 
   it('put the load alone beside the work of the same run, with the speed of the machine', () => {
