@@ -2,6 +2,7 @@ import type { BackupSegment } from '../core/backup/manifest.js';
 import type { LogFigures } from '../core/views/log-views.js';
 import type { Eventually } from '../stdx/eventually.js';
 import type { OrderedRead, WantedRecords } from './ordered-read.js';
+import type { WorkScheduler } from './work-scheduler.js';
 
 /** One operation in a batch. */
 export type BatchOperation =
@@ -342,6 +343,8 @@ export interface StorageOptions {
   readonly reserveBytes?: number | undefined;
   /** The ids of the namespaces whose values a record log compresses, once they are known. */
   readonly compressedNamespaces?: (() => ReadonlySet<number> | undefined) | undefined;
+  /** Gives a record log's own work its turns. A node makes it later than its `RecordDisk`. */
+  readonly background?: WorkScheduler | undefined;
   /** Treats a missing map as damage instead of creating it. */
   readonly mustExist?: boolean | undefined;
   /** Fails with `WriteLogDamage` instead of skipping damaged writes. */

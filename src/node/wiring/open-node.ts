@@ -82,7 +82,12 @@ export async function openNode(given: NodeOptions): Promise<OpenedNode> {
       env,
       readiness,
       refuses: reserve.refuse.bind(reserve),
-      options: { ...(options.storage ?? STORE_OPTIONS), reserveBytes, compressedNamespaces },
+      options: {
+        ...(options.storage ?? STORE_OPTIONS),
+        reserveBytes,
+        compressedNamespaces,
+        background: env.background,
+      },
       cacheBytes: options.cacheBytes,
       treeCacheBytes: options.treeCacheBytes,
       isExpected: directory.plan.kind === 'member',

@@ -45,7 +45,7 @@ export class LogDisk implements RecordDisk {
 
   async #open(options: StorageOptions, hasLog: boolean): Promise<LogStorage> {
     const parts = {
-      env: this.#env,
+      env: { background: options.background, ...this.#env },
       folder: SHARD_FOLDER,
       logFolder: LOG_FOLDER,
       options,

@@ -82,6 +82,24 @@ describe.each([
   });
 });
 
+it("a node's collector takes turns with the clients while it frees the space", async () => {
+  const terminal = await filled(1);
+  const { cluster } = terminal;
+  await joined(terminal);
+  const { client } = cluster.client('c2');
+  const { node, metrics } = cluster.at('n1');
+  cluster.diskDelayMs = () => 1;
+  const turns: number[] = [];
+  for (let step: string | undefined = 'waiting'; step !== undefined;) {
+    await cluster.run(client.get('absent', { level: 'all' }));
+    await cluster.scheduler.advance(20);
+    step = (await cluster.run(node.admin.upkeep.view())).cleanups?.rows[0]?.step;
+    if (step === 'collecting')
+      turns.push(defined(metrics.series('kv_background_turns_total')['cleanup']));
+  }
+  expect(defined(turns.at(-1)) - defined(turns[0])).toBeGreaterThan(100);
+});
+
 it.each(['join', 'leave'])('the key count holds through a %s and its cleanup', async (kind) => {
   const terminal = await filled(kind === 'join' ? 1 : 2);
   const { cluster } = terminal;
