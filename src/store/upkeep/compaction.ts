@@ -151,11 +151,14 @@ export async function planCompaction(
   const parts: CompactionPart[] = [];
   for (const cells of scope.range === undefined ? [allCells(scope)] : rangeCells(scope)) {
     let open: CompactionPart | undefined;
+    let rewrittenBytes = 0;
     for await (const { gte, lt, sizeBytes } of measured(engine, cells, recordWeight)) {
       open = { gte: open?.gte ?? gte, lt, sizeBytes: (open?.sizeBytes ?? 0) + sizeBytes };
-      if (open.sizeBytes < STORE_LIMITS.compactPartBytes) continue;
+      rewrittenBytes += isRecordKey(gte) ? sizeBytes / recordWeight : sizeBytes;
+      if (rewrittenBytes < STORE_LIMITS.compactPartBytes) continue;
       parts.push(open);
       open = undefined;
+      rewrittenBytes = 0;
     }
     if (open !== undefined) parts.push(open);
   }

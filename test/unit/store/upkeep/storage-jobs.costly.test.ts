@@ -178,6 +178,14 @@ describe('a compaction', () => {
     expect(first?.lt).toEqual(dataBound(1, 4096));
   });
 
+  it('joins small cells until their tables fill a part, however large their values are', async () => {
+    const approximateSize = async ({ gte }: KeyRange): Promise<number> =>
+      isRecordKey(gte) ? STORE_LIMITS.compactPartBytes : 0;
+    const scope = { namespaces: [1], range: { start: 0, end: 0 } };
+    const parts = await planCompaction({ approximateSize }, scope, 64);
+    expect(parts.filter(({ gte }) => isRecordKey(gte))).toHaveLength(256 / 64);
+  });
+
   it.each([
     { start: 0x10000000, end: 0x30000000 },
     { start: 0xf0000000, end: 0x10000000 },
