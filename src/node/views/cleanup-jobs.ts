@@ -2,13 +2,20 @@ import { isLockName } from '../../core/metadata/restart-lease.js';
 import { CLEANUP } from '../../core/rebalance/move-estimate.js';
 import type { JobView } from '../../core/views/job-views.js';
 import type { CleanupsView } from '../../core/views/storage-views.js';
+import type { Clock } from '../../env/clock.js';
+import type { TaskGroup } from '../../env/task-group.js';
+import type { WorkScheduler } from '../../env/work-scheduler.js';
 import { TimeLeft } from '../../stdx/time-left.js';
 import { cleanupJob, type CleanupFigures } from '../../wording/cleanup-job.js';
 import type { CleanupProgress, CleanupWork } from '../cleanup/cleanup-progress.js';
-import type { ContextParts } from '../services.js';
+import type { ContextParts, MetadataService } from '../services.js';
 
-interface CleanupJobsParts extends ContextParts<'clock' | 'metadata' | 'tasks' | 'name'> {
+interface CleanupJobsParts extends ContextParts<'name'> {
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+  readonly metadata: Pick<MetadataService, 'current'>;
+  readonly tasks: Pick<TaskGroup, 'repeat'>;
   readonly progress: Pick<CleanupProgress, 'work'>;
+  readonly background?: Pick<WorkScheduler, 'isYielding'> | undefined;
   /** Returns the live bytes of the segments that hold the garbage of some work. */
   readonly liveBytesBeside: (work: CleanupWork) => number;
 }
@@ -23,18 +30,29 @@ interface Run {
   readonly leftMs: number | undefined;
 }
 
+/** The parts of a job, counted in removals of one record on an idle node. */
+interface Costs {
+  readonly done: number;
+  readonly toRemove: number;
+  readonly toCollect: number;
+}
+
 const SAMPLE_MS = 2_000;
 const JOB_KIND = { unowned: 'cleanup', dropped: 'drop' } as const;
 /**
  * What collecting costs, counted in removals of one record: for each removed record and its bytes,
- * and for each record and byte that the segments keep.
+ * and for each record and byte that the segments keep. `npm run bench -- life` checks them.
  */
 const COLLECTING = {
-  perRemoved: 0.2,
+  perRemoved: 0.1,
   perFreedByte: 1 / 30_000,
-  perKept: 1.2,
-  perKeptByte: 1 / 4_000,
+  perKept: 2.1,
+  perKeptByte: 1 / 1_800,
 };
+/** Clients slow a removal this many times as much as the collector, because its steps shrink more. */
+const REMOVAL_SLOWDOWN = 2;
+/** The count of the records that are left is an estimate, so it ends only below this share. */
+const REMOVED_BELOW = 0.001;
 
 /** Shows a node's cleanups as two jobs: one for unowned ranges, and one for all dropped namespaces. */
 export class CleanupJobs {
@@ -70,12 +88,14 @@ export class CleanupJobs {
       freedBytes: (before?.ended.freedBytes ?? 0) + sumOf(gone, 'freedBytes'),
     };
     const step = this.#stepOf(kind, work);
-    const share = this.#shareOf(work, ended);
+    const costs = this.#costsOf(work, ended);
+    const share = costs.done / Math.max(1, costs.done + costs.toRemove + costs.toCollect);
     // Each step has its own rate, and further work lowers the share.
     const goesOn = before?.step === step && without(work, before.work).length === 0;
     const timeLeft = goesOn ? before.timeLeft : new TimeLeft();
     const measuredMs = timeLeft.reach(share, this.#parts.clock.monotonicMs());
-    const leftMs = step === 'waiting' ? undefined : (measuredMs ?? before?.leftMs);
+    const expectedMs = step === 'removing' ? this.#whileRemoving(measuredMs, costs) : measuredMs;
+    const leftMs = step === 'waiting' ? undefined : (expectedMs ?? before?.leftMs);
     this.#runs.set(kind, { work, ended, step, timeLeft, leftMs });
     return cleanupJob(JOB_KIND[kind], this.#parts.name, {
       step,
@@ -96,10 +116,20 @@ export class CleanupJobs {
     return isHeld || sumOf(work, 'removedRecords') === 0 ? 'waiting' : 'removing';
   }
 
+  /**
+   * Corrects the time left that the removal's rate gives. That rate says nothing after the last
+   * record, while the index is compacted.
+   */
+  #whileRemoving(measuredMs: number | undefined, costs: Costs): number | undefined {
+    const { done, toRemove, toCollect } = costs;
+    if (measuredMs === undefined || toRemove <= REMOVED_BELOW * done) return undefined;
+    const slowdown = this.#parts.background?.isYielding === true ? REMOVAL_SLOWDOWN : 1;
+    return Math.round((measuredMs * (toRemove + toCollect / slowdown)) / (toRemove + toCollect));
+  }
+
   /** Weighs the two steps by their cost: the records to remove, and the bytes to copy and delete. */
-  #shareOf(work: readonly CleanupWork[], ended: Run['ended']): number {
-    let done = ended.removedRecords;
-    let left = 0;
+  #costsOf(work: readonly CleanupWork[], ended: Run['ended']): Costs {
+    const costs = { done: ended.removedRecords, toRemove: 0, toCollect: 0 };
     for (const one of work) {
       const { removedRecords, leftRecords, freedBytes, leftBytes, garbageBytes } = one;
       const liveBytes = Math.max(0, this.#parts.liveBytesBeside(one) - (leftBytes - garbageBytes));
@@ -108,10 +138,11 @@ export class CleanupJobs {
       const toCollect =
         leftBytes * (COLLECTING.perFreedByte + COLLECTING.perRemoved * recordsPerByte) +
         keptBytes * (COLLECTING.perKeptByte + COLLECTING.perKept * recordsPerByte);
-      done += removedRecords + (toCollect * freedBytes) / Math.max(1, leftBytes);
-      left += leftRecords + toCollect;
+      costs.done += removedRecords + (toCollect * freedBytes) / Math.max(1, leftBytes);
+      costs.toRemove += leftRecords;
+      costs.toCollect += toCollect;
     }
-    return done / Math.max(1, done + left);
+    return costs;
   }
 }
 
