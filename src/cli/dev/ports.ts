@@ -1,7 +1,16 @@
+import { randomInt } from 'node:crypto';
 import { createServer } from 'node:net';
 import { KvError } from '../../core/errors.js';
 
 const LAST_REDIS_PORT = 7_000;
+/**
+ * Ports for when the usual ones are taken. They lie below those that the system assigns, because any
+ * connection could take one of those while its node is not listening.
+ */
+const SPARE_PORTS = { first: 20_000, count: 10_000 };
+
+/** It starts at random, so that clusters which start together try different ports. */
+let nextSpare = randomInt(SPARE_PORTS.count);
 
 /** A node's three loopback ports. */
 export interface NodePorts {
@@ -86,41 +95,25 @@ function portOf(address: string): number {
   return Number(address.slice(address.lastIndexOf(':') + 1));
 }
 
-async function isFree(port: number): Promise<boolean> {
-  try {
-    await hold(port, () => Promise.resolve());
-    return true;
-  } catch {
-    // The only bind failure that matters here is a port in use.
-    return false;
-  }
-}
-
-/** Allocates ephemeral ports, holding them all together so that they are distinct. */
-async function anyPorts(count: number): Promise<readonly number[]> {
-  if (count === 0) return [];
-  return await hold(0, async (port) => [port, ...(await anyPorts(count - 1))]);
-}
-
-/** Runs `work` while the port is bound. */
-function hold<T>(port: number, work: (port: number) => Promise<T>): Promise<T> {
-  return new Promise((resolve, reject) => {
+function isFree(port: number): Promise<boolean> {
+  return new Promise((resolve) => {
     const server = createServer();
-    server.once('error', reject);
-    server.listen(port, '127.0.0.1', () => {
-      const address = server.address();
-      const bound = typeof address === 'object' && address !== null ? address.port : port;
-      work(bound).then(
-        (result) => {
-          server.close(() => {
-            resolve(result);
-          });
-        },
-        (error: unknown) => {
-          server.close();
-          reject(error instanceof Error ? error : new Error(String(error)));
-        },
-      );
-    });
+    // The only bind failure that matters here is a port in use.
+    server.once('error', () => resolve(false));
+    server.listen(port, '127.0.0.1', () => server.close(() => resolve(true)));
   });
+}
+
+/** Takes the next free ports, so that nodes which have yet to start get different ones. @throws KvError KV_ADDRESS_IN_USE */
+async function anyPorts(count: number): Promise<readonly number[]> {
+  const ports: number[] = [];
+  for (let tries = 0; tries < SPARE_PORTS.count; tries++) {
+    const port = SPARE_PORTS.first + (nextSpare++ % SPARE_PORTS.count);
+    if (await isFree(port)) ports.push(port);
+    if (ports.length === count) return ports;
+  }
+  throw new KvError(
+    'KV_ADDRESS_IN_USE',
+    'cannot listen on any port of 127.0.0.1: check that the loopback interface is up',
+  );
 }
