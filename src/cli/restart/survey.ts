@@ -1,6 +1,6 @@
 import type { KvClient } from '../../client/client.js';
 import type { AdminCalls } from '../../core/admin-calls.js';
-import { expected, KvError } from '../../core/errors.js';
+import { ERRORS, expected, KvError } from '../../core/errors.js';
 import type { GossipView } from '../../core/views/gossip-views.js';
 import type { Clock } from '../../env/clock.js';
 import { pause } from '../../env/pause.js';
@@ -74,6 +74,28 @@ export async function waitFor<T extends object>(
     }
     await pause(clock, Math.max(POLL_MS.min, POLL_MS.perNode * cluster.size), signal);
     signal.throwIfAborted();
+  }
+}
+
+/** Returns the first survey that gives no reason to wait, or else the last one before the timeout. @throws KvError */
+export async function surveyUntil(
+  parts: SurveyParts,
+  reasonToWait: (survey: Survey) => string | undefined,
+): Promise<Survey> {
+  let last: Survey | undefined;
+  try {
+    return await waitFor(parts, async () => {
+      last = await takeSurvey(parts.cluster).catch((error: unknown) => {
+        // An endpoint that has never responded is probably wrong, which no wait cures.
+        const isWrong = last === undefined && expected(error).code === 'KV_UNREACHABLE';
+        throw isWrong ? new ExitWith(ERRORS.KV_UNREACHABLE.exit, expected(error)) : error;
+      });
+      return reasonToWait(last) ?? last;
+    });
+  } catch (error) {
+    if (!(error instanceof ExitWith) || last === undefined) throw error;
+    await parts.note(error.message);
+    return last;
   }
 }
 

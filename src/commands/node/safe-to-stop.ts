@@ -1,13 +1,13 @@
 import { Args, Flags } from '@oclif/core';
 import { ClientCommand } from '../../cli/client-command.js';
 import { nodesNamed } from '../../cli/each-node.js';
-import { EXIT, ExitWith } from '../../cli/errors/exit-codes.js';
+import { EXIT } from '../../cli/errors/exit-codes.js';
 import { FILTER_FLAGS, filteredStatus } from '../../cli/node/node-filter.js';
 import { document } from '../../cli/output/lines.js';
 import { cleanText } from '../../cli/output/show-key.js';
 import { namesOf } from '../../cli/restart/restart-steps.js';
 import { problemsText, stopCheck, type StopProblem } from '../../cli/restart/stop-safety.js';
-import { takeSurvey, waitFor, type Survey } from '../../cli/restart/survey.js';
+import { surveyUntil, takeSurvey, type Survey } from '../../cli/restart/survey.js';
 import { OUTAGE_FLAG, withCluster } from '../../cli/restart/with-cluster.js';
 import { badUsage, ERRORS } from '../../core/errors.js';
 import { namesText } from '../../stdx/wording.js';
@@ -66,22 +66,19 @@ Exits with 0 if stopping is safe, 5 if it is not safe now, and 6 if waiting cann
       const safe = !permanent && problems.every((one) => one.permanent);
       return { safe, permanent, nodes: namesOf(nodes), problems };
     };
+    const reasonToWait = (survey: Survey): string | undefined => {
+      const { safe, permanent, problems } = judge(survey);
+      return safe || permanent ? undefined : problemsText(problems);
+    };
     const connection = { ...flags, timeout: flags.wait ? undefined : flags.timeout };
     await withCluster(
       this,
       { flags: connection, timeoutMs: flags.timeout ?? WAIT_MS },
       async (parts) => {
-        let survey = await takeSurvey(parts.cluster);
-        let result = judge(survey);
-        const isFinal = (): boolean => result.safe || result.permanent;
-        if (flags.wait && !isFinal())
-          await waitFor(parts, async () => {
-            result = judge((survey = await takeSurvey(parts.cluster)));
-            return isFinal() ? result : problemsText(result.problems);
-          }).catch((error: unknown) => {
-            if (!(error instanceof ExitWith)) throw error;
-            return parts.note(error.message);
-          });
+        const survey = await (flags.wait
+          ? surveyUntil(parts, reasonToWait)
+          : takeSurvey(parts.cluster));
+        const result = judge(survey);
         const notNow = flags.wait ? EXIT.deadline : EXIT.belowHealth;
         const unsafe = result.permanent ? ERRORS.KV_RESTART_REFUSED.exit : notNow;
         const { cluster, viewedFrom } = survey.status;

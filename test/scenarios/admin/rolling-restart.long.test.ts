@@ -4,7 +4,7 @@ import { FailoverClient } from '../../../src/cli/failover-client.js';
 import { nodeStateText } from '../../../src/cli/node/render-node-state.js';
 import { RollingRestart, type RestartParts } from '../../../src/cli/restart/rolling-restart.js';
 import { stopCheck, stopWarnings } from '../../../src/cli/restart/stop-safety.js';
-import { takeSurvey, timedOut, type Survey } from '../../../src/cli/restart/survey.js';
+import { surveyUntil, takeSurvey, timedOut, type Survey } from '../../../src/cli/restart/survey.js';
 import { KvError } from '../../../src/core/errors.js';
 import type { NamespaceSpec } from '../../../src/core/metadata/cluster-metadata.js';
 import type { NodeReport } from '../../../src/core/views/node-views.js';
@@ -517,4 +517,25 @@ describe('a rolling restart as a job', () => {
     expect(again.rows).toMatchObject([{ job: stopped.rows?.[0]?.job, state: 'running' }]);
     expect(again.told).toEqual([...stopped.told, 'continues']);
   });
+});
+
+it.each([
+  ['outlasts a first survey that times out', 'KV_READ_TIMEOUT', 0],
+  ['ends at once if its endpoint has never responded', 'KV_UNREACHABLE', 69],
+] as const)('the wait of safe-to-stop %s', async (_, code, exit) => {
+  const { cluster } = await Operator.of(1);
+  const failures = [new KvError(code, 'no reply')];
+  const failing = new FailoverClient([clientAddressOf('n1')], async (endpoints) => {
+    const failure = failures.pop();
+    if (failure !== undefined) throw failure;
+    return cluster.client('c1', { endpoints }).client;
+  });
+  const note = (): Promise<void> => Promise.resolve();
+  const clock = cluster.at('n1').process;
+  const parts = { cluster: failing, clock, signal, timeoutMs: 60_000, note };
+  const ended = surveyUntil(parts, () => undefined).then(
+    () => 0,
+    (error: unknown) => failureOf(error).exit,
+  );
+  expect(await cluster.run(ended)).toBe(exit);
 });
