@@ -1,5 +1,6 @@
 import { parseArgs } from 'node:util';
 import { GOAL_P99_MS } from '../../src/cli/bench/rate-search.js';
+import { sizeOf } from '../support/flags.js';
 import { startRealCluster } from '../support/real-cluster.js';
 import { printReport } from '../support/report.js';
 
@@ -9,11 +10,12 @@ import { printReport } from '../support/report.js';
  */
 const { values: flags } = parseArgs({
   options: {
-    sizes: { type: 'string', default: '100B,1KB,10KB' },
+    sizes: { type: 'string', default: '100,1000,10000' },
     duration: { type: 'string', default: '30s' },
     json: { type: 'boolean', default: false },
   },
 });
+const sizes = flags.sizes.split(',').map((size) => sizeOf('--sizes', size));
 const LOADS = { quick: ['--p99', `${GOAL_P99_MS}ms`], highest: ['--concurrency', '256'] };
 
 interface BenchResult {
@@ -31,15 +33,16 @@ async function cleanedUp(): Promise<void> {
 
 const rows = [];
 try {
-  for (const size of flags.sizes.split(','))
+  for (const bytes of sizes)
     for (const [load, options] of Object.entries(LOADS)) {
-      const shared = ['--value-size', size, '--duration', flags.duration, '--json'];
+      const shared = ['--value-size', String(bytes), '--duration', flags.duration, '--json'];
       // A missed goal ends the command with an error, but is a result too.
       const stdout = await cluster.attempt('bench', ...options, ...shared);
       const { result } = JSON.parse(stdout) as { readonly result?: BenchResult };
       if (result === undefined) throw new Error(`kv bench failed: ${stdout}`);
       const { perSecond, failed, total } = result;
       const p99Ms = Number(total.p99Ms.toFixed(2));
+      const size = bytes % 1000 === 0 ? `${bytes / 1000}KB` : `${bytes}B`;
       rows.push({ size, load, perSecond: Math.round(perSecond), p99Ms, failed });
       await cleanedUp();
     }
