@@ -4,6 +4,7 @@ import { STORE_LIMITS } from '../../core/store-limits.js';
 import { unconfirmedClock } from '../../core/version/hlc.js';
 import { rebuiltText } from '../../core/views/log-views.js';
 import type { NodeEnv } from '../../env/env.js';
+import type { StorageOptions } from '../../env/storage.js';
 import { TaskGroup } from '../../env/task-group.js';
 import { midSentence } from '../../stdx/wording.js';
 import {
@@ -74,20 +75,11 @@ export async function openNode(given: NodeOptions): Promise<OpenedNode> {
   new StallWatch(env, readiness, stallTasks).start();
   try {
     await reserve.start();
-    const compressedNamespaces = (): ReadonlySet<number> | undefined => {
-      const namespaces = late.metadata()?.namespaces;
-      return namespaces && compressedIds(namespaces);
-    };
     const { store, hashTree, notes } = await openStore({
       env,
       readiness,
       refuses: reserve.refuse.bind(reserve),
-      options: {
-        ...(options.storage ?? STORE_OPTIONS),
-        reserveBytes,
-        compressedNamespaces,
-        background: env.background,
-      },
+      options: { ...storageOptionsOf(options, late), reserveBytes },
       cacheBytes: options.cacheBytes,
       treeCacheBytes: options.treeCacheBytes,
       isExpected: directory.plan.kind === 'member',
@@ -211,4 +203,12 @@ function reportDroppedFrame(
 function reportLoss(events: EventLog, what: string): void {
   const message = `data loss was accepted (${midSentence(what)}): this node continues with its remaining data and is repairing all its ranges`;
   events.emit({ kind: 'store', severity: 'bad', message });
+}
+
+function storageOptionsOf({ storage, env }: NodeOptions, late: LateBindings): StorageOptions {
+  const compressedNamespaces = (): ReadonlySet<number> | undefined => {
+    const namespaces = late.metadata()?.namespaces;
+    return namespaces && compressedIds(namespaces);
+  };
+  return { ...(storage ?? STORE_OPTIONS), compressedNamespaces, background: env.background };
 }
