@@ -11,8 +11,9 @@ const NODES = ['n1', 'n2', 'n3'];
 const FAST_CLIENT: readonly ScheduledFault[] = [
   { atMs: 3_000, fault: { kind: 'clock-jump', machine: 'c1', byMs: 8_000 } },
 ];
-const CRASHES = [4_000, 8_000, 12_000, 16_000].map((atMs, i): ScheduledFault => ({
-  atMs,
+/** So many that any seed reads an expiring value just after a restart. */
+const CRASHES = Array.from({ length: 11 }, (_, i): ScheduledFault => ({
+  atMs: 4_000 * (i + 1),
   fault: { kind: 'crash', node: NODES[i % 3]!, forMs: 100, underWay: 'lost' },
 }));
 /** All clocks jump ahead together, and back soon after. */
@@ -51,7 +52,7 @@ describe('the simulator catches an early expiry when the hybrid clock decides', 
   });
 
   it.each(['serial', 'siblings'] as const)('and a node restarts, in %s mode', async (mode) => {
-    await expectCaught({ ...hunt, mode, seeds: [5, 1, 2, 3], faults: CRASHES });
+    await expectCaught({ ...hunt, mode, minutes: 0.8, clients: 12, faults: CRASHES });
   });
 });
 
