@@ -16,7 +16,7 @@ import { STEPS } from './life/steps.js';
  * give half to a second node, free that space, back up, rebuild the index, and drop the namespace.
  * `--dir` keeps the data and the results until the last step, so that the next run continues with the
  * first unfinished one. `--until` ends after a step, and `--release` measures an earlier release that
- * has today's data format. With `--idle`, the cleanup and the drop have no clients beside them.
+ * has today's data format. With `--idle`, the cleanup has no clients beside it.
  * It needs Linux, and 1.6 times the size of the store on the disk.
  */
 const { values: flags } = parseArgs({

@@ -17,10 +17,11 @@ export async function dropFromPageCache(directory: string): Promise<void> {
 
 /**
  * Keeps the files under a directory out of the page cache while `work` runs. One shell does that,
- * because starting a process would pause the benchmark's own client each time.
+ * because starting a process would pause the benchmark's own client each time. It has the
+ * lowest priority, so that no node waits behind it for a core.
  */
 export async function keepingCold<T>(directory: string, work: () => Promise<T>): Promise<T> {
-  const dropping = spawn('sh', ['-c', AGAIN, directory], { stdio: 'ignore' });
+  const dropping = spawn('nice', ['-n', '19', 'sh', '-c', AGAIN, directory], { stdio: 'ignore' });
   await once(dropping, 'spawn');
   try {
     return await work();

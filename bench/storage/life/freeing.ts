@@ -24,13 +24,16 @@ export function cleanup(life: Life): Promise<Figures> {
   return freeing(life, { toBytes, writingSeconds: putsCpuSeconds(life) });
 }
 
-/** The CPU time of a drop counts until nine tenths of the disk are free. */
+/**
+ * The CPU time of a drop counts until nine tenths of the disk are free. It runs without clients,
+ * because both nodes work, and on two cores a client would mostly measure the wait for one.
+ */
 export async function drop(life: Life): Promise<Figures> {
   const bytes = storeBytes(life);
   const writingSeconds = (putsCpuSeconds(life) * bytes) / (bytes + storeBytes(life, 'n2'));
   if ((await namespaceIdOf(life)) !== undefined)
     await life.cluster.kv('namespace', 'drop', NAMESPACE, '--confirm', NAMESPACE);
-  return await freeing(life, { toBytes: 0.1 * bytes, writingSeconds });
+  return await freeing({ ...life, isIdle: true }, { toBytes: 0.1 * bytes, writingSeconds });
 }
 
 interface Goal {

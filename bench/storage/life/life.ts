@@ -27,7 +27,7 @@ export interface Life {
   readonly data: DataSet;
   readonly dir: string;
   readonly measureMs: number;
-  /** Whether space is freed without clients. */
+  /** Whether the cleanup runs without clients. */
   readonly isIdle: boolean;
   readonly progress: Progress;
   readonly save: () => void;
