@@ -1,5 +1,6 @@
 import { GOAL_P99_MS } from '../../src/cli/bench/rate-search.js';
 import { casesOf } from './headlines.js';
+import { lifeOf } from './large-node.js';
 import {
   count,
   duration,
@@ -128,8 +129,7 @@ function times(results: Results): string {
   const restore = finished(results, 'restore');
   // Each of the three nodes stores every key.
   const restored = number(rowWith(restore, 'way', 'kv restore')['keys/s']);
-  const rebuild = rowsWith(finished(results, 'scale'), 'start').findLast((row) => !('disk' in row));
-  const rebuilt = number(rebuild?.keys) / number(rebuild?.start);
+  const life = lifeOf(results);
   const row = (task: string, rate: string, seconds: number) => [
     task,
     rate,
@@ -140,6 +140,11 @@ function times(results: Results): string {
     const secondsPerGB = number(rowWith(restore, 'way', 'by node')[field]);
     const rate = `[${secondsPerGB} CPU seconds a GB](../benchmarks.md#backup-and-restore)`;
     return row(task, rate, (secondsPerGB * MACHINE.bytes) / 1e9);
+  };
+  const small = (task: string, step: string, recordsOf: string) => {
+    const rate = number(life(recordsOf, 'records')) / number(life(step, 'seconds'));
+    const link = `[${count(Number(rate.toPrecision(2)))} records a second](../benchmarks.md#a-large-node)`;
+    return row(task, link, MACHINE.records / rate);
   };
   const loaded = casesOf(results, 'plans').flatMap(({ name, report }) => {
     if (name !== 'join' || report === undefined) return [];
@@ -156,6 +161,9 @@ function times(results: Results): string {
         MACHINE.bytes / moved,
       ),
       ...loaded,
+      small('Move a billion small values', 'join', 'join'),
+      small('Clean them up, beside clients', 'cleanup', 'join'),
+      small('Drop a billion small values', 'drop', 'rebuild'),
       byNode('Restore by node, on one core', 'load s/GB'),
       byNode('The same, if only the main thread limits it', 'main thread s/GB'),
       row(
@@ -163,11 +171,7 @@ function times(results: Results): string {
         `[${count(restored)} records a second](../benchmarks.md#backup-and-restore)`,
         MACHINE.records / restored,
       ),
-      row(
-        'Rebuild a whole index',
-        `[${count(rebuilt)} records a second](../benchmarks.md#millions-of-records)`,
-        MACHINE.records / rebuilt,
-      ),
+      small('Rebuild a whole index', 'rebuild', 'rebuild'),
     ]),
     `Removing a dead machine with four nodes takes ${removal}. That assumes three racks, and that [the node which receives most](../reference/capacity.md#racks-and-vnodes) does so as fast as in a join.`,
   );

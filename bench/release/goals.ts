@@ -1,8 +1,9 @@
 import { GOAL_P99_MS } from '../../src/cli/bench/rate-search.js';
 import { MACHINES } from './capacity.js';
 import { availabilityOf, casesOf, p99sOf, steadyBeforeWork } from './headlines.js';
+import { lifeOf } from './large-node.js';
 import { count, number, paragraphs, rounded, table, text } from './markdown.js';
-import { finished, optionOf, rowsWith, rowWith, type Results } from './results.js';
+import { finished, rowsWith, rowWith, type Results } from './results.js';
 
 const NOT_SHOWN = 'not shown';
 
@@ -14,6 +15,7 @@ export function goals(results: Results): string {
   const nodes = Math.max(
     ...rowsWith(finished(results, 'members'), 'members').map((row) => number(row.members)),
   );
+  const life = lifeOf(results);
   const wrongKeys = `${count(total.wrongKeys)} of ${count(total.keys)} keys`;
   const isRight = verdictOf(number(total.wrongKeys) === 0);
   const rows = [
@@ -32,7 +34,7 @@ export function goals(results: Results): string {
     ['300 nodes', `${count(nodes)} real nodes. Larger clusters were only simulated`, NOT_SHOWN],
     [
       '10 TB and a billion records on each node',
-      `${count(optionOf(finished(results, 'scale'), '--keys'))} records on one node`,
+      `${count(life('fill', 'records'))} records, or ${count(number(life('fill', 'store MB')) / 1000)} GB, on one node`,
       NOT_SHOWN,
     ],
     [

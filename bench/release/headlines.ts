@@ -44,10 +44,12 @@ function conditions(results: Results): string {
     groups.set(where, [...(groups.get(where) ?? []), `\`${name}\``]);
   }
   if (groups.size === 0) throw new NotMeasured('steady');
-  const isUniform = groups.size === 1 && NAMES.every((name) => results[name]?.isFinished);
+  const isWhole = NAMES.every((name) => results[name]?.isFinished);
+  const rest = groups.size === 1 ? 'All figures' : 'The others';
   return [...groups]
-    .map(([where, names]) => {
-      const which = isUniform ? 'All figures' : `The figures of ${names.join(', ')}`;
+    .sort(([, a], [, b]) => a.length - b.length)
+    .map(([where, names], at) => {
+      const which = isWhole && at === groups.size - 1 ? rest : `The figures of ${names.join(', ')}`;
       return `${which} were measured with ${where}.`;
     })
     .join('\n');

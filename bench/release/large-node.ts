@@ -7,12 +7,11 @@ import {
   rounded,
   source,
   table,
-  text,
 } from './markdown.js';
 import { finished, rowsWith, type Results } from './results.js';
 
 /** The figures of `life`, by step and name. @throws NotMeasured */
-function lifeOf(results: Results): (step: string, figure: string) => unknown {
+export function lifeOf(results: Results): (step: string, figure: string) => unknown {
   const rows = rowsWith(finished(results, 'life'), 'step');
   return (step, figure) => rows.find((row) => row.step === step && row.figure === figure)?.value;
 }
@@ -34,22 +33,20 @@ export function largeNode(results: Results): string {
     ],
     [
       'Give half to a new node',
-      `${time('join')}; the preview said ${time('join', 'seconds by the preview')}. It read ${text(of('join', 'bytes read ÷ the store'))} times the size of its store`,
+      `${time('join')}; the preview said ${time('join', 'seconds by the preview')}. It read ${number(of('join', 'bytes read ÷ the store')).toFixed(2)} times the size of its store`,
     ],
-    ['Clean up that half', `${time('cleanup')}, down to ${gb('cleanup')}`],
+    ['Clean up that half, beside clients', `${time('cleanup')}, down to ${gb('cleanup')}`],
     ['Back up, by hard links', time('backup')],
     ['Rebuild the index of the other half', time('rebuild')],
-    ['Drop the namespace', time('drop')],
+    [
+      'Drop the namespace',
+      `${time('drop')}, and ${number(of('drop', 'CPU time ÷ that of the puts')).toFixed(2)} times the CPU time of its puts`,
+    ],
   ];
-  const freeing = ['cleanup', 'drop'].map((step) => [
-    step,
-    text(of(step, 'CPU time ÷ that of the puts')),
-    ...['put p99 ms', 'put p99 ms at rest'].map((figure) => rounded(of(step, figure))),
-  ]);
-  const failed = ['serve', 'cleanup', 'drop'].map((step) => of(step, 'failed'));
+  const failed = ['serve', 'cleanup'].map((step) => of(step, 'failed'));
   return paragraphs(
     table('step | result', steps),
-    table('work | CPU time ÷ that of the puts: | put p99 ms: | the same at rest:', freeing),
+    `During the cleanup, the puts' p99 was ${rounded(of('cleanup', 'put p99 ms'))} ms. Just after it, it was ${rounded(of('cleanup', 'put p99 ms at rest'))} ms.`,
     `${failures(failed)} ${source(finished(results, 'life'))}`,
   );
 }

@@ -26,7 +26,6 @@ export const FIGURES = {
   },
   availability: { command: 'availability --feed --calls 400000', minutes: 16.5 },
   soak: { command: 'soak --minutes 60', minutes: 61.5 },
-  scale: { command: 'scale --keys 2000000 --rounds 1 --rebuild', minutes: 5 },
   life: { command: 'life --dir .cache/life', minutes: 120 },
   // Share 0.25 is at the limit of this hardware: a node holds it in some runs and not in others.
   core: { command: 'node-share --share 0.15 --floor-round 2 --data 256MiB', minutes: 6.5 },

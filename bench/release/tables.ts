@@ -11,7 +11,6 @@ export const TABLES = {
   redis,
   feed,
   restore,
-  scale,
   life: largeNode,
   refill,
   members,
@@ -127,20 +126,6 @@ function restore(results: Results): string {
       rows,
     ),
     `The nodes stored ${text(byNode['stored GB'])} GB. By node, that took ${text(byNode['CPU s/GB'])} CPU seconds a GB, including the start of the processes. Loading took ${text(byNode['load s/GB'])} of them, and ${text(byNode['main thread s/GB'])} on the main thread.${floor}\n${source(run)}`,
-  );
-}
-
-function scale(results: Results): string {
-  const run = finished(results, 'scale');
-  const rows = rowsWith(run, 'start').map((row) => [
-    count(row.keys),
-    text(row.start),
-    ...[row.disk, row.memory, row.cores].map((use) => text(use ?? '')),
-    ...['hit', 'put'].map((kind) => text(row[`${kind} p50/p99 ms`] ?? '').replace(/.*\//, '')),
-  ]);
-  return paragraphs(
-    table('records: | start | disk: | memory: | cores: | get p99 ms: | put p99 ms:', rows),
-    `${failures(rowsWith(run, 'failed').map(({ failed }) => failed))} ${source(run)}`,
   );
 }
 

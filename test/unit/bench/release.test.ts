@@ -170,6 +170,7 @@ describe('the figures of a release', () => {
     expect(written('conditions', all).after).toContain('All figures');
     const { after } = written('conditions', { ...all, soak: runOf([], { commit: 'def' }) });
     expect(after).toContain('of `soak` were measured with kv 1.0.0 (commit `def`)');
+    expect(after).toContain('The others were measured with kv 1.0.0 (commit `abc`)');
   });
 });
 
