@@ -1,24 +1,16 @@
 import { mkdirSync, symlinkSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { join } from 'node:path';
+import { busyPorts } from '../../../src/cli/dev/ports.js';
 import type { CommandEnd, Stage } from '../processes/stage.js';
 import { ROOT } from '../processes/staged-process.js';
 import { shellBlocksOf } from './pages.js';
-
-function isFree(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const server = createServer();
-    server.once('error', () => resolve(false));
-    server.listen(port, '127.0.0.1', () => server.close(() => resolve(true)));
-  });
-}
 
 /** Returns a free client port whose peer and HTTP ports are also free. */
 async function freePort(): Promise<number> {
   for (;;) {
     const port = 12_000 + Math.floor(Math.random() * 15_000);
-    const needed = await Promise.all([port, port + 1000, port + 2000].map(isFree));
-    if (!needed.includes(false)) return port;
+    const busy = await busyPorts({ client: port, peer: port + 1000, http: port + 2000 });
+    if (busy.length === 0) return port;
   }
 }
 
