@@ -46,7 +46,7 @@ export function largeNode(results: Results): string {
   const failed = ['serve', 'cleanup'].map((step) => of(step, 'failed'));
   return paragraphs(
     table('step | result', steps),
-    `During the cleanup, the puts' p99 was ${rounded(of('cleanup', 'put p99 ms'))} ms. Just after it, it was ${rounded(of('cleanup', 'put p99 ms at rest'))} ms.`,
+    `During the cleanup, the puts' p99 was ${rounded(of('cleanup', 'put p99 ms'))} ms. In the period that followed, it was ${rounded(of('cleanup', 'put p99 ms at rest'))} ms.`,
     `${failures(failed)} ${source(finished(results, 'life'))}`,
   );
 }

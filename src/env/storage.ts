@@ -343,7 +343,7 @@ export interface StorageOptions {
   readonly reserveBytes?: number | undefined;
   /** The ids of the namespaces whose values a record log compresses, once they are known. */
   readonly compressedNamespaces?: (() => ReadonlySet<number> | undefined) | undefined;
-  /** Gives a record log's own work its turns. A node makes it later than its `RecordDisk`. */
+  /** Paces a record log's collector and migration. It does not exist yet when the `RecordDisk` is made. */
   readonly background?: WorkScheduler | undefined;
   /** Treats a missing map as damage instead of creating it. */
   readonly mustExist?: boolean | undefined;

@@ -51,7 +51,7 @@ const COLLECTING = {
 };
 /** Clients slow a removal this many times as much as the collector, because its steps shrink more. */
 const REMOVAL_SLOWDOWN = 2;
-/** The count of the records that are left is an estimate, so it ends only below this share. */
+/** A removal counts as ended when less than this share is left, because that number is an estimate. */
 const REMOVED_BELOW = 0.001;
 
 /** Shows a node's cleanups as two jobs: one for unowned ranges, and one for all dropped namespaces. */

@@ -11,7 +11,7 @@ const NODES = ['n1', 'n2', 'n3'];
 const FAST_CLIENT: readonly ScheduledFault[] = [
   { atMs: 3_000, fault: { kind: 'clock-jump', machine: 'c1', byMs: 8_000 } },
 ];
-/** So many that any seed reads an expiring value just after a restart. */
+/** With this many, it takes no chosen seed to read an expiring value just after a restart. */
 const CRASHES = Array.from({ length: 11 }, (_, i): ScheduledFault => ({
   atMs: 4_000 * (i + 1),
   fault: { kind: 'crash', node: NODES[i % 3]!, forMs: 100, underWay: 'lost' },
