@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 
-export const SHARES = 3;
+/** `.ci/run` has the same number. */
+export const SHARES = 4;
 
 /** Each of these files belongs to one share. The others run every time. */
 const IN_TURNS = /\.(?:long|timed)\.test\.tsx?$|^test\/(?:deploy|redis|s3|releases)\//;

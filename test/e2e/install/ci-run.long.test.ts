@@ -2,6 +2,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
+import { SHARES } from '../../../scripts/ci-plan.js';
 import config from '../../../vitest.config.js';
 import { ROOT } from '../../support/processes/staged-process.js';
 import { temporaryDir } from '../../support/temporary-dir.js';
@@ -49,15 +50,23 @@ const stepsOf = ({ stdout }: { stdout: string }): string[] =>
 
 const firstLine = ({ stdout }: { stdout: string }): string => stdout.split('\n')[0]!;
 
-it('three passes run the three shares, and one of them Node.js 24', () => {
+it('passes in a row run each share of the plan once, and one of them Node.js 24', () => {
   const { run } = project();
-  const runs = [run(), run(), run()];
-  expect(runs.map((one) => firstLine(one).at(-1)).sort((a, b) => Number(a) - Number(b))).toEqual([
-    '1',
-    '2',
-    '3',
-  ]);
+  const shares = Array.from({ length: SHARES }, (_, i) => i + 1);
+  const runs = shares.map(() => run());
+  expect(runs.map((one) => Number(firstLine(one).at(-1))).sort((a, b) => a - b)).toEqual(shares);
   expect(runs.filter(({ stdout }) => stdout.includes('[node-24]'))).toHaveLength(1);
+  expect(run([String(SHARES + 1)]).status).toBe(2);
+});
+
+it('a free lane takes the next step while the second check still runs', () => {
+  const { run, write, home } = project();
+  // Each end of a named pipe waits for the other, so both steps pass only if they overlap.
+  execFileSync('mkfifo', [join(home, 'pipe')]);
+  write('../bin/node', '#!/bin/sh\ntimeout 30 cat ~/pipe\n');
+  write('../bin/npx', `${TOOL}[ "$4" != --project=s3 ] || timeout 30 tee ~/pipe </dev/null\n`);
+  const ran = run(['compatibility', 's3']);
+  expect([ran.status, stepsOf(ran)]).toEqual([0, ['compatibility', 's3']]);
 });
 
 it('a share that failed runs again until it passes', () => {
@@ -102,7 +111,7 @@ it('all resumes on the same commit with the steps that have not passed', () => {
 it('only all skips steps', () => {
   const { run, rerun } = project();
   const all = stepsOf(run(['all']));
-  expect(stepsOf(rerun(['3']))).toEqual(all);
+  expect(stepsOf(rerun([String(SHARES)]))).toEqual(all);
   expect(stepsOf(rerun())).toEqual(expect.arrayContaining(all.filter((one) => one !== 'node-24')));
   expect(stepsOf(rerun(['check']))).toEqual(['check']);
 });

@@ -24,17 +24,17 @@ describe('the shares', () => {
   });
 
   it('take the same time, both beside the checks of earlier releases and after them', () => {
-    const costs = [9, 5, 4, 3, 3, 3];
+    const costs = [9, 7, 5, 4, 3, 3, 3, 2];
     const named = (suite: string, suffix = ''): [string, number][] =>
       costs.map((cost, i) => [`test/${suite}/${i}${suffix}.test.ts`, cost]);
     const few = new Map([...named('redis'), ...named('scenarios', '.long')]);
     for (const suite of ['redis', 'scenarios']) {
-      const totals = [1, 2, 3].map((share) =>
+      const totals = [1, 2, 3, 4].map((share) =>
         planRun({ ...run, files: [...few.keys()], seconds: few, share })
           .chosen.filter((file) => file.includes(suite))
           .reduce((sum, file) => sum + (few.get(file) ?? 0), 0),
       );
-      expect(totals).toEqual([9, 8, 10]);
+      expect(totals).toEqual([9, 10, 8, 9]);
     }
   });
 
