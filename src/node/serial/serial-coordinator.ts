@@ -1,6 +1,6 @@
 import { expected, KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Namespace } from '../../core/metadata/cluster-metadata.js';
+import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import {
   isWrite,
   type ClientRequest,
@@ -38,6 +38,8 @@ export interface SerialOperation {
   readonly deadlineMs: number;
   readonly trace: TraceRecorder | undefined;
   readonly isForwarded?: boolean;
+  /** The owners that have failed it because of a fault of their own. */
+  readonly refusing?: readonly NodeId[];
 }
 
 /** A key's decided record, and the replicas that were read. */
@@ -88,7 +90,7 @@ export class SerialCoordinator {
     }
     const repeatable = { ...operation, request: route.request };
     const first = (end: Done): void => {
-      this.#forward({ address, ...route }, repeatable, end);
+      this.#forward({ namespace, address, ...route }, repeatable, end);
     };
     // A second attempt finds a new route, which avoids the owner that has fallen silent.
     const again = (end: Done): void => {
@@ -118,10 +120,11 @@ export class SerialCoordinator {
     const route = this.#routeOf(namespace, address, operation);
     if (route === undefined || route instanceof KvError) return false;
     this.#parts.context.clock.after(0, () => {
-      this.execute(namespace, { ...operation, request: route.request }, (result) => {
-        const hidesProposal = mayApply && isFailure(result) && result.outcome !== 'unknown';
-        done(hidesProposal ? withOutcome(result, true) : result);
-      });
+      this.execute(
+        namespace,
+        { ...operation, request: route.request },
+        afterAttempt(mayApply, done),
+      );
     });
     return true;
   }
@@ -129,26 +132,33 @@ export class SerialCoordinator {
   #routeOf(
     namespace: Namespace,
     address: PartitionAddress,
-    { request, isForwarded = false }: SerialOperation,
+    { request, isForwarded = false, refusing }: SerialOperation,
   ): ForwardRoute | KvError | undefined {
     try {
       // Passing on a forwarded request could make it circle.
       const avoidsSelf = !isForwarded && this.#parts.hlc.isCeilingLate();
-      return forwardingOf(this.#parts, namespace, { address, request, avoidsSelf });
+      return forwardingOf(this.#parts, namespace, { address, request, avoidsSelf, refusing });
     } catch (error) {
       return expected(error);
     }
   }
 
   #forward(
-    route: ForwardRoute & { readonly address: PartitionAddress },
+    route: ForwardRoute & { readonly namespace: Namespace; readonly address: PartitionAddress },
     operation: SerialOperation,
     done: Done,
   ): void {
-    const { address, isOptional } = route;
-    forward(this.#parts, { deadlineMs: operation.deadlineMs, ...route }, (result) => {
-      if (!isOptional || !isFailure(result)) {
+    const { namespace, address, nodeId, isOptional } = route;
+    forward(this.#parts, { deadlineMs: operation.deadlineMs, ...route }, (result, isOwnFault) => {
+      if (!isFailure(result) || !(isOptional || isOwnFault)) {
         done(result);
+        return;
+      }
+      if (!isOptional) {
+        // The home's next owner takes it. Each is tried once, and then this node coordinates.
+        const refusing = [...(operation.refusing ?? []), nodeId];
+        const mayApply = result.outcome === 'unknown';
+        this.execute(namespace, { ...operation, refusing }, afterAttempt(mayApply, done));
         return;
       }
       // This node may succeed where that owner failed, for example because of its clock.
@@ -350,6 +360,14 @@ export class SerialCoordinator {
       warnings,
     );
   }
+}
+
+/** Keeps a failure from hiding that an earlier attempt may still apply. */
+function afterAttempt(mayApply: boolean, done: Done): Done {
+  return (result) => {
+    const hidesProposal = mayApply && isFailure(result) && result.outcome !== 'unknown';
+    done(hidesProposal ? withOutcome(result, true) : result);
+  };
 }
 
 function traceOf(

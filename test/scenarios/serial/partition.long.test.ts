@@ -4,7 +4,7 @@ import type { ClientResult } from '../../../src/core/operations.js';
 import { ballotAt } from '../../../src/core/serial/paxos-rules.js';
 import { DATA_KEYS } from '../../../src/core/version/data-key.js';
 import { NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
-import { SHARD_FOLDER } from '../../../src/store/format.js';
+import { LOG_FOLDER, SHARD_FOLDER } from '../../../src/store/format.js';
 import { acceptedByTwo, ADD, GET, put } from '../../support/serial/scenarios.js';
 import { A, B, C, D, SerialCluster, via, X, Y } from '../../support/serial/serial-cluster.js';
 
@@ -264,6 +264,46 @@ describe('a home data centre', () => {
     expect(stage.machine(Y).disk.keys(SHARD_FOLDER, DATA_KEYS)).toHaveLength(1);
     for (const name of [C, X, Y]) stage.kill(name);
     expect(await stage.call(A, ADD)).toMatchObject({ sums: [2] });
+  });
+
+  /** Faults after which gossip still shows a node as up. */
+  const REFUSING: Readonly<Record<string, (stage: SerialCluster) => void>> = {
+    'has a failed store': (stage) => {
+      for (const folder of [SHARD_FOLDER, LOG_FOLDER]) stage.machine(A).disk.failWrites(folder);
+    },
+    'has a stalled disk': (stage) => {
+      stage.diskDelayMs = (machine) => (machine === A ? 3_600_000 : 0);
+    },
+    'is drained': (stage) => stage.at(A).node.readiness.setDrained(true),
+    'has a wrong clock': (stage) => stage.machine(A).clock.jump(3_600_000),
+  };
+
+  it.each(Object.entries(REFUSING))(
+    'serves the others through its next owner if the first %s',
+    async (_, inject) => {
+      const stage = await SerialCluster.open(spec);
+      inject(stage);
+      await stage.call(B, ADD);
+      await stage.scheduler.advance(15_000);
+      const added = await stage.run(stage.send(X, stage.requestOf(ADD)));
+      expect(added).toMatchObject({ sums: [2n], repeated: false });
+      expect(added).toMatchObject({ coordinator: expect.toBeOneOf([B, C]) as unknown });
+      expect(await stage.call(X, GET)).toMatchObject({ value: '2' });
+    },
+  );
+
+  it('still votes for the others if all its owners are drained', async () => {
+    const stage = await SerialCluster.open(spec);
+    for (const name of [A, B, C]) stage.at(name).node.readiness.setDrained(true);
+    expect(await stage.run(stage.send(X, stage.requestOf(ADD)))).toMatchObject({ coordinator: X });
+  });
+
+  it('leaves the outcome unknown if a failed owner may have proposed the write', async () => {
+    const stage = await SerialCluster.open(spec);
+    stage.at(A).node.readiness.fail(new KvError('KV_STORE_FAILED', 'a sync failed'));
+    for (const name of [B, C, X]) stage.steer(name, {});
+    const failure = await stage.run(stage.send(X, stage.requestOf(ADD)));
+    expect(failure).toMatchObject({ outcome: 'unknown' });
   });
 
   it('moves in a plan, with its open decisions and ids', async () => {
