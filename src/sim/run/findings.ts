@@ -13,7 +13,9 @@ export type Excuse =
   | 'plan-overlap'
   | 'purged-record'
   | 'late-expiry'
-  | 'early-expiry';
+  | 'early-expiry'
+  | 'needed-machine'
+  | 'needed-copy';
 
 /** How often each excuse applied. */
 export type Excused = Readonly<Partial<Record<Excuse, number>>>;

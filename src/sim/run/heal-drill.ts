@@ -6,7 +6,7 @@ import { destroysRecords, machinesOf } from '../faults/fault-parts.js';
 import type { ScheduledFault } from '../faults/fault.js';
 import { newestViewOf } from '../newest-view.js';
 import { pick } from '../workload/key-space.js';
-import type { Findings } from './findings.js';
+import type { Excuse, Findings } from './findings.js';
 import type { RingOperator } from './ring-operator.js';
 import type { World } from './world.js';
 
@@ -15,6 +15,16 @@ const AFTER_MS = 10_000;
 const POLL_MS = 500;
 /** Time allowed for healing after the last fault. */
 const END_MS = 90_000;
+
+/** Besides the faults that destroy records, these can leave a node unsure of its last writes. */
+const LOSES_WRITES: ReadonlySet<string> = new Set([
+  'crash',
+  'disk-fail',
+  'rollback',
+  'restore',
+  'copy',
+  'clone',
+]);
 
 interface HealDrillParts {
   readonly world: World;
@@ -52,7 +62,7 @@ export class HealDrill {
     this.#poll();
   }
 
-  /** Waits for the removal. If healing has a reason to refuse, the machine comes back. */
+  /** Waits for the removal. If healing refuses, the machine comes back. */
   async finish(): Promise<void> {
     const { world, findings, ring } = this.#parts;
     if (await world.cluster.scheduler.reached(() => this.#isOver, END_MS)) return;
@@ -60,10 +70,25 @@ export class HealDrill {
     const [shown] = plans.flatMap(({ healing }) => healing ?? []);
     // An owner may lose data after the plan has begun. Only an operator may give writes up.
     const needsOperator = plans.some(({ waitsFor }) => /lost data .* --forget/.test(waitsFor));
-    if (shown?.reason !== undefined) ring.count(`heal-blocked-${shown.reason}`);
-    else if (needsOperator) ring.count('heal-blocked-recovering');
+    const reason = shown?.reason ?? (needsOperator ? 'recovering' : undefined);
+    if (reason !== undefined) ring.count(`heal-blocked-${reason}`);
+    const excuse = reason === undefined ? undefined : this.#excuseFor(reason);
+    if (excuse !== undefined) findings.excuse(excuse);
     else findings.add('not-converged', `healing has not ended: ${shown?.message ?? 'it is off'}`);
     this.#end();
+  }
+
+  /** Healing's own reason is not enough: the ring or the schedule must bear it out. */
+  #excuseFor(reason: string): Excuse | undefined {
+    const { world, schedule } = this.#parts;
+    const state = newestViewOf(world.cluster)?.metadata;
+    const victim = state && ringMembers(state).find(({ name }) => name === this.#victim);
+    if (state === undefined || victim === undefined) return undefined;
+    if (isNeeded(state, victim)) return 'needed-machine';
+    const hasOtherLoss = schedule
+      .filter((one) => destroysRecords(one) || LOSES_WRITES.has(one.fault.kind))
+      .some(({ fault }) => machinesOf(fault).some((name) => name !== victim.name));
+    return reason === 'recovering' && hasOtherLoss ? 'needed-copy' : undefined;
   }
 
   #poll(): void {
@@ -139,6 +164,13 @@ export class HealDrill {
       if (isOld(this.#seenMs.get(name)) && stopped.every((one) => one.name === name))
         this.#dueEpoch.set(name, Math.max(epoch, this.#dueEpoch.get(name) ?? 0));
   }
+}
+
+/** Whether the node's removal would cost a replica or a rack, or leave a single node. */
+function isNeeded(state: ClusterMetadata, member: Member): boolean {
+  const others = ringMembers(state).filter(({ nodeId }) => nodeId !== member.nodeId);
+  const isWholeRack = !others.some(({ dc, rack }) => dc === member.dc && rack === member.rack);
+  return !isSpare(state, member) || isWholeRack || others.length < 2;
 }
 
 /** Whether the node's data centre has more nodes than replicas. */

@@ -52,24 +52,42 @@ it('a data centre returns after the operator has emptied it', async () => {
   }
 });
 
-it('healing may wait for an operator if an owner loses data during its plan', async () => {
-  const cluster = await ChangingCluster.of(5, 1, (one) => {
-    withLittleUpkeep(one);
-    for (let n = 1; n <= 5; n++) one.machine(`n${n}`).disk.setDefaultFreeBytes(2 ** 40);
+it.each([
+  { others: ['at 2s lose-store n4 for 1s'], excused: { 'needed-copy': 1 }, rules: [] },
+  { others: [], excused: {}, rules: ['not-converged'] },
+])(
+  'healing may wait for an operator only if the schedule explains a loss: $others',
+  async ({ others, excused, rules }) => {
+    const cluster = await ChangingCluster.of(5, 1, (one) => {
+      withLittleUpkeep(one);
+      for (let n = 1; n <= 5; n++) one.machine(`n${n}`).disk.setDefaultFreeBytes(2 ** 40);
+    });
+    const operator = operatorOf(cluster);
+    // The drill kills the node whose records the schedule damages first.
+    const { faults: schedule } = parseScenario(['at 1s rot n5', ...others].join('\n'));
+    const drill = new HealDrill({ schedule, ...operator });
+    drill.start(0);
+    await cluster.stepped('n1', 'prepare');
+    cluster.kill('n4');
+    loseStore(cluster.machine('n4').disk);
+    cluster.acceptingLoss.add('n4');
+    await cluster.start('n4');
+    await drill.finish();
+    expect(operator.findings.all().map(({ rule }) => rule)).toEqual(rules);
+    expect(operator.findings.excused()).toEqual(excused);
+    expect(operator.ring.changes()).toEqual({ 'heal-plan': 1, 'heal-blocked-recovering': 1 });
+  },
+);
+
+it('healing may keep a dead machine that the ring cannot spare', async () => {
+  const report = await runSeed(1, {
+    heal: true,
+    nodes: 3,
+    clients: 1,
+    faults: 'none',
+    minutes: 0.1,
   });
-  const operator = operatorOf(cluster);
-  // The drill kills the node whose records the schedule damages.
-  const { faults: schedule } = parseScenario('at 1s rot n5');
-  const drill = new HealDrill({ schedule, ...operator });
-  drill.start(0);
-  await cluster.stepped('n1', 'prepare');
-  cluster.kill('n4');
-  loseStore(cluster.machine('n4').disk);
-  cluster.acceptingLoss.add('n4');
-  await cluster.start('n4');
-  await drill.finish();
-  expect(operator.findings.all()).toEqual([]);
-  expect(operator.ring.changes()).toEqual({ 'heal-plan': 1, 'heal-blocked-recovering': 1 });
+  expect([brokenRules(report), report.excused]).toEqual([[], { 'needed-machine': 1 }]);
 });
 
 it('a copy may keep a value that expires just before the clocks go back', async () => {
