@@ -87,7 +87,7 @@ const LONG_DOWN_ATTEMPTS = 5;
  * The time that a retry leaves for its attempt before the deadline. An attempt with less would
  * mostly turn a certain failure into an unknown outcome.
  */
-const LAST_ATTEMPT_MS = 250;
+export const LAST_ATTEMPT_MS = 250;
 
 /** Decides whether and when a failed call is sent again. */
 export class RetrySchedule {

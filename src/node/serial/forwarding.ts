@@ -25,13 +25,6 @@ const REFUSALS: ReadonlySet<ErrorCode> = new Set([
   'KV_ID_REUSED',
 ]);
 
-/** Errors that concern only the owner, which gossip still shows as up: it may be drained, for example. */
-const OWN_FAULTS: ReadonlySet<string> = new Set([
-  'KV_NOT_READY',
-  'KV_STORE_FAILED',
-  'KV_CLOCK_SKEW',
-]);
-
 /** How often a node that waits for a forwarded request checks on its owner. */
 const ASK_MS = LIMITS.silentReplicaMs / 2;
 
@@ -51,8 +44,6 @@ interface ForwardingQuery {
   readonly request: ClientRequest;
   /** This node's disk hangs, so its ballots would lose to all others. */
   readonly avoidsSelf: boolean;
-  /** The owners that have failed this request because of a fault of their own. */
-  readonly refusing: readonly NodeId[] | undefined;
 }
 
 /**
@@ -64,9 +55,9 @@ interface ForwardingQuery {
  * @throws KvError
  */
 export function forwardingOf(
-  { context, contended, peers }: ProposerParts,
+  { context, contended, failedOwners, peers }: ProposerParts,
   { home }: Namespace,
-  { address, request, avoidsSelf, refusing }: ForwardingQuery,
+  { address, request, avoidsSelf }: ForwardingQuery,
 ): ForwardRoute | undefined {
   const isContended = avoidsSelf || contended.has(address);
   if (home === undefined && !isContended) return undefined;
@@ -86,7 +77,7 @@ export function forwardingOf(
       (nodeId === router.ownId
         ? !avoidsSelf
         : !maintenance.includes(nodeId) &&
-          refusing?.includes(nodeId) !== true &&
+          !failedOwners.has(nodeId) &&
           router.livenessOf(nodeId).state === 'up' &&
           (router.silentAtMs(nodeId) > clock.monotonicMs() || needs(nodeId))),
   )?.nodeId;
@@ -175,10 +166,7 @@ export function hedgeForward(
   watch();
 }
 
-/**
- * Sends a request to its coordinator. Calls `done` exactly once, by the deadline, and says whether
- * a fault of that node caused the failure.
- */
+/** Sends a request to its coordinator. Calls `done` exactly once, by the deadline. */
 export function forward(
   { context: { router, metadata, clock }, counters }: ProposerParts,
   {
@@ -187,7 +175,7 @@ export function forward(
     address,
     deadlineMs,
   }: ForwardRoute & { readonly address: PartitionAddress; readonly deadlineMs: number },
-  done: (result: ClientResult | KvError, isOwnFault: boolean) => void,
+  done: Done,
 ): void {
   const message = {
     kind: 'serial',
@@ -200,8 +188,7 @@ export function forward(
   const remainingMs = deadlineMs - clock.monotonicMs();
   router.send(nodeId, { request: message, remainingMs }, (reply) => {
     if (reply.kind === 'serial' && reply.body.kind === 'result') {
-      const { result } = reply.body;
-      done(result, result instanceof KvError && OWN_FAULTS.has(result.code));
+      done(reply.body.result);
       return;
     }
     const name = router.nameOf(nodeId);
@@ -212,6 +199,6 @@ export function forward(
     );
     const mayApply =
       isWrite(request) && !provesNotApplied({ kind: 'replied', name, reply, tookMs: 0 });
-    done(withOutcome(error, mayApply), reply.kind === 'failed' && OWN_FAULTS.has(reply.code));
+    done(withOutcome(error, mayApply));
   });
 }

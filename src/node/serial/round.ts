@@ -34,6 +34,7 @@ import type { ContextParts, HintSink } from '../services.js';
 import type { CommitQueue } from './commit-queue.js';
 import type { ContendedPartitions } from './contended-partitions.js';
 import type { Draft, DraftBasis, Fallback } from './draft.js';
+import type { FailedOwners } from './failed-owners.js';
 import { Poll, type BallotVoters, type PollTask } from './poll.js';
 import type { SerialMetrics } from './serial-metrics.js';
 import { surviving, unanimous, votersOf, type Voters } from './voters.js';
@@ -46,6 +47,7 @@ export interface ProposerParts extends ContextParts<'random' | 'meter' | 'peers'
   readonly counters: SerialMetrics;
   readonly commits: CommitQueue;
   readonly contended: ContendedPartitions;
+  readonly failedOwners: FailedOwners;
   /** Records the durable sequence of a peer's store. */
   readonly noteSequence: (nodeId: NodeId, sequence: number) => void;
   readonly stopping: AbortSignal;

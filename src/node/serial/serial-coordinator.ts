@@ -1,6 +1,6 @@
 import { expected, KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import {
   isWrite,
   type ClientRequest,
@@ -8,6 +8,7 @@ import {
   type WriteRequest,
   withWarnings,
 } from '../../core/operations.js';
+import { LAST_ATTEMPT_MS } from '../../core/retry/retry-schedule.js';
 import { partitionOf, tokenOf } from '../../core/ring/token.js';
 import type { PartitionRange } from '../../core/serial/serial-messages.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
@@ -38,8 +39,6 @@ export interface SerialOperation {
   readonly deadlineMs: number;
   readonly trace: TraceRecorder | undefined;
   readonly isForwarded?: boolean;
-  /** The owners that have failed it because of a fault of their own. */
-  readonly refusing?: readonly NodeId[];
 }
 
 /** A key's decided record, and the replicas that were read. */
@@ -132,12 +131,12 @@ export class SerialCoordinator {
   #routeOf(
     namespace: Namespace,
     address: PartitionAddress,
-    { request, isForwarded = false, refusing }: SerialOperation,
+    { request, isForwarded = false }: SerialOperation,
   ): ForwardRoute | KvError | undefined {
     try {
       // Passing on a forwarded request could make it circle.
       const avoidsSelf = !isForwarded && this.#parts.hlc.isCeilingLate();
-      return forwardingOf(this.#parts, namespace, { address, request, avoidsSelf, refusing });
+      return forwardingOf(this.#parts, namespace, { address, request, avoidsSelf });
     } catch (error) {
       return expected(error);
     }
@@ -149,16 +148,19 @@ export class SerialCoordinator {
     done: Done,
   ): void {
     const { namespace, address, nodeId, isOptional } = route;
-    forward(this.#parts, { deadlineMs: operation.deadlineMs, ...route }, (result, isOwnFault) => {
-      if (!isFailure(result) || !(isOptional || isOwnFault)) {
+    const { deadlineMs } = operation;
+    const { clock } = this.#parts.context;
+    const sentMs = clock.monotonicMs();
+    forward(this.#parts, { deadlineMs, ...route }, (result) => {
+      if (!isFailure(result)) {
         done(result);
         return;
       }
       if (!isOptional) {
-        // The home's next owner takes it. Each is tried once, and then this node coordinates.
-        const refusing = [...(operation.refusing ?? []), nodeId];
-        const mayApply = result.outcome === 'unknown';
-        this.execute(namespace, { ...operation, refusing }, afterAttempt(mayApply, done));
+        // The home's next owner takes it, or this node if all have failed.
+        const isOwnFault = this.#parts.failedOwners.note(nodeId, result, { sentMs, deadlineMs });
+        if (!isOwnFault || deadlineMs - clock.monotonicMs() < LAST_ATTEMPT_MS) done(result);
+        else this.execute(namespace, operation, afterAttempt(result.outcome === 'unknown', done));
         return;
       }
       // This node may succeed where that owner failed, for example because of its clock.

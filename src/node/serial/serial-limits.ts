@@ -19,6 +19,9 @@ export const SERIAL_LIMITS = {
   /** How long a node forwards a partition's operations after a lost ballot, and for how many. */
   contendedMs: 2_000,
   contendedPartitions: 4_096,
+  /** How long a node passes over an owner that has failed a forwarded operation, and how many. */
+  failedOwnerMs: 2_000,
+  failedOwners: 1_024,
   /** Ballots of one request that may fail for reasons other than contention, and the first wait. */
   failures: 6,
   failureWaitMs: 5,

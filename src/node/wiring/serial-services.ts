@@ -9,6 +9,7 @@ import { Acceptor } from '../serial/acceptor.js';
 import { BallotGate } from '../serial/ballot-gate.js';
 import { CommitQueue } from '../serial/commit-queue.js';
 import { ContendedPartitions } from '../serial/contended-partitions.js';
+import { FailedOwners } from '../serial/failed-owners.js';
 import { Handover } from '../serial/handover.js';
 import { Lanes, type Lane } from '../serial/lanes.js';
 import { RangeState, type RangeStateParts } from '../serial/range-state.js';
@@ -80,6 +81,7 @@ export function wireSerial(
     stopping: node.tasks.signal,
     counters: serialMetrics(node.metrics, lanes),
     contended: new ContendedPartitions(node.clock),
+    failedOwners: new FailedOwners(node.clock),
     noteSequence: sequenceRecorder(node, parts.peerMemory),
   });
   const upkeep = new Upkeep({

@@ -276,6 +276,7 @@ describe('a home data centre', () => {
     },
     'is drained': (stage) => stage.at(A).node.readiness.setDrained(true),
     'has a wrong clock': (stage) => stage.machine(A).clock.jump(3_600_000),
+    'cannot reach the other owners': (stage) => stage.steer(A, {}),
   };
 
   it.each(Object.entries(REFUSING))(
@@ -291,6 +292,35 @@ describe('a home data centre', () => {
       expect(await stage.call(X, GET)).toMatchObject({ value: '2' });
     },
   );
+
+  it('gets a retry at its next owner, after the first has timed out', async () => {
+    const stage = await SerialCluster.open(spec);
+    for (const other of [B, C]) stage.network.cut(A, other);
+    const add = { ...ADD, id: 'once' };
+    expect(await stage.call(X, add)).toMatchObject({ kind: 'unknown' });
+    expect(await stage.call(X, add)).toMatchObject({ sums: [1] });
+  });
+
+  it('keeps its first owner although a call had too little time', async () => {
+    const stage = await SerialCluster.open(spec);
+    stage.network.options = { latencyMs: () => 20, loss: () => 0 };
+    const hasty = await stage.run(stage.send(X, stage.requestOf(ADD), 30));
+    expect(hasty).toMatchObject({ code: 'KV_WRITE_TIMEOUT' });
+    await stage.run(stage.send(X, { ...stage.requestOf(GET), namespace: 'default', level: 'all' }));
+    expect(await stage.run(stage.send(X, stage.requestOf(ADD)))).toMatchObject({ coordinator: A });
+  });
+
+  it('gets its first owner back soon after that has recovered', async () => {
+    const stage = await SerialCluster.open(spec);
+    const add = (): Promise<ClientResult | KvError> =>
+      stage.run(stage.send(X, stage.requestOf(ADD)));
+    stage.at(A).node.readiness.setDrained(true);
+    await add();
+    stage.at(A).node.readiness.setDrained(false);
+    expect(await add()).toMatchObject({ coordinator: expect.toBeOneOf([B, C]) as unknown });
+    await stage.scheduler.advance(2_000);
+    expect(await add()).toMatchObject({ coordinator: A });
+  });
 
   it('still votes for the others if all its owners are drained', async () => {
     const stage = await SerialCluster.open(spec);

@@ -1,0 +1,50 @@
+import type { ErrorCode, KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { Clock } from '../../env/clock.js';
+import { LruCache } from '../../stdx/lru-cache.js';
+import { SERIAL_LIMITS } from './serial-limits.js';
+
+/** Failures that another owner may not have. An overload is none, because it must reach the client. */
+const OWN_FAULTS: ReadonlySet<ErrorCode> = new Set([
+  'KV_NOT_READY',
+  'KV_STORE_FAILED',
+  'KV_CLOCK_SKEW',
+  'KV_UNAVAILABLE',
+  'KV_READ_TIMEOUT',
+  'KV_WRITE_TIMEOUT',
+]);
+
+/** A request that runs out of less time than this says nothing about its owner. */
+const FAIR_MS = LIMITS.requestMs / 2;
+
+/**
+ * The owners in a home that have just failed to coordinate for this node. Gossip shows them as up,
+ * but they may be drained, or cut off from the other owners.
+ */
+export class FailedOwners {
+  readonly #clock: Clock;
+  /** When each entry expires, in monotonic time. */
+  readonly #untilMs = new LruCache<NodeId, number>({ maxEntries: SERIAL_LIMITS.failedOwners });
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Notes the failure of a request that was sent at `sentMs`. Returns whether it counts. */
+  note(
+    nodeId: NodeId,
+    { code }: KvError,
+    { sentMs, deadlineMs }: { readonly sentMs: number; readonly deadlineMs: number },
+  ): boolean {
+    const nowMs = this.#clock.monotonicMs();
+    const wasHasty = code.endsWith('_TIMEOUT') && deadlineMs - sentMs < FAIR_MS;
+    if (!OWN_FAULTS.has(code) || wasHasty) return false;
+    this.#untilMs.set(nodeId, nowMs + SERIAL_LIMITS.failedOwnerMs);
+    return true;
+  }
+
+  has(nodeId: NodeId): boolean {
+    return (this.#untilMs.get(nodeId) ?? 0) > this.#clock.monotonicMs();
+  }
+}
