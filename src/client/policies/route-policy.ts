@@ -173,13 +173,12 @@ export function retryRoute(
     isWaiting,
   }: { readonly tried: readonly ClientConnection[]; readonly isWaiting: boolean },
 ): ClientConnection | undefined {
-  const { map, routers, connections, isNear } = sources;
+  const { connections } = sources;
   let routes: readonly ClientConnection[] = [];
   if (isWaiting) {
-    const replicas =
-      routers === undefined ? map?.replicasOf(place.key, place.namespace) : undefined;
-    const near = replicas?.map(({ endpoint }) => connections.to(endpoint)).filter(isNear);
-    const others = near ?? allRoutes(place, sources).slice(0, LIMITS.clientDials);
+    const replicas = replicaRoutes(place, sources);
+    const others =
+      replicas.length > 0 ? replicas : allRoutes(place, sources).slice(0, LIMITS.clientDials);
     routes = [...new Set([...others, ...tried])].filter((one) => connections.isReplying(one));
   }
   if (routes.length === 0) routes = allRoutes(place, sources);
@@ -187,6 +186,22 @@ export function retryRoute(
   for (const route of routes)
     if (best === undefined || tried.lastIndexOf(route) < tried.lastIndexOf(best)) best = route;
   return best;
+}
+
+/**
+ * Returns the replicas that may coordinate, the near ones first. The quorum may be in another data
+ * centre, which only the client reaches. But a namespace's default level may be a local one, which
+ * a remote coordinator would count wrongly.
+ */
+function replicaRoutes(
+  { key, namespace, level }: RoutedKey,
+  { map, routers, connections, isNear }: RouteSources,
+): readonly ClientConnection[] {
+  if (map === undefined || routers !== undefined) return [];
+  const all = map.replicasOf(key, namespace).map(({ endpoint }) => connections.to(endpoint));
+  const near = all.filter(isNear);
+  const mayBeLocal = isLocal(level) || (level === '' && !map.serialHomes.has(namespace));
+  return mayBeLocal ? near : [...near, ...all.filter((one) => !isNear(one))];
 }
 
 /** Picks a node for a hot key: the same for one `turn`, while it responds. A router picks its own. */
