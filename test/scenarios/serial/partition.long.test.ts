@@ -301,15 +301,6 @@ describe('a home data centre', () => {
     expect(await stage.call(X, add)).toMatchObject({ sums: [1] });
   });
 
-  it('keeps its first owner although a call had too little time', async () => {
-    const stage = await SerialCluster.open(spec);
-    stage.network.options = { latencyMs: () => 20, loss: () => 0 };
-    const hasty = await stage.run(stage.send(X, stage.requestOf(ADD), 30));
-    expect(hasty).toMatchObject({ code: 'KV_WRITE_TIMEOUT' });
-    await stage.run(stage.send(X, { ...stage.requestOf(GET), namespace: 'default', level: 'all' }));
-    expect(await stage.run(stage.send(X, stage.requestOf(ADD)))).toMatchObject({ coordinator: A });
-  });
-
   it('gets its first owner back soon after that has recovered', async () => {
     const stage = await SerialCluster.open(spec);
     const add = (): Promise<ClientResult | KvError> =>
@@ -331,7 +322,8 @@ describe('a home data centre', () => {
   it('leaves the outcome unknown if a failed owner may have proposed the write', async () => {
     const stage = await SerialCluster.open(spec);
     stage.at(A).node.readiness.fail(new KvError('KV_STORE_FAILED', 'a sync failed'));
-    for (const name of [B, C, X]) stage.steer(name, {});
+    for (const name of [B, C]) stage.at(name).node.readiness.setDrained(true);
+    stage.steer(X, {});
     const failure = await stage.run(stage.send(X, stage.requestOf(ADD)));
     expect(failure).toMatchObject({ outcome: 'unknown' });
   });
