@@ -9,6 +9,16 @@ it('names no registry in the lock file', () => {
   expect(read('package-lock.json').includes('"resolved"')).toBe(false);
 });
 
+it('names every peer of its dependencies, because yarn 1 installs none by itself', () => {
+  const { packages } = JSON.parse(String(read('package-lock.json'))) as {
+    packages: Record<string, { peer?: boolean; dev?: boolean; optional?: boolean }>;
+  };
+  const unnamed = Object.entries(packages).filter(
+    ([, { peer, dev, optional }]) => peer === true && dev !== true && optional !== true,
+  );
+  expect(unnamed.map(([path]) => path)).toEqual([]);
+});
+
 it('pins the packages that write and read the index', () => {
   const { dependencies } = JSON.parse(String(read('package.json'))) as Record<string, object>;
   for (const name of ['classic-level', 'snappy'])

@@ -144,6 +144,12 @@ export async function expectWorkingKv(stage: Stage, folder: string): Promise<voi
   expect(get).toMatchObject({ code: 0, stdout: 'world' });
   const script = `EVAL "return redis.call('incrby', KEYS[1], 6 * 7)" 1 k\r\n`;
   expect(await text(connect(endpointOf(redis)).end(script))).toBe(':42\r\n');
+  // Only such a command loads the certificate library.
+  const authority = ['--name', 'test', '--no-use', '--authority', join(folder, 'authority')];
+  const config = { ...userEnv(), XDG_CONFIG_HOME: join(folder, 'config') };
+  expect(await finish(stage, [...kv, 'cert', 'init', ...authority], config)).toMatchObject({
+    code: 0,
+  });
 
   writeFileSync(join(folder, 'package.json'), '{"type":"module"}');
   writeFileSync(join(folder, 'program.ts'), PROGRAM);
