@@ -30,7 +30,7 @@ export class FeedConsumer {
   /** The live keys. */
   readonly copy = new Map<string, Change>();
   delivered = 0;
-  readonly #parts: ConsumerParts;
+  #parts: ConsumerParts;
   readonly #stopping = new AbortController();
   #cursor: string | undefined;
   #life: CursorLife | undefined;
@@ -63,6 +63,11 @@ export class FeedConsumer {
 
   stop(): void {
     this.#stopping.abort();
+  }
+
+  /** Goes on in a new process, with its copy and its cursor. */
+  restart(fresh: Pick<ConsumerParts, 'client' | 'process'>): void {
+    this.#parts = { ...this.#parts, ...fresh };
   }
 
   /** Reads until the feed has caught up. Returns the error that prevents it. */

@@ -45,6 +45,8 @@ export class FeedWatch {
   readonly #isShort: boolean;
   /** The differences that were excused, by key and copy. */
   readonly #excused = new Set<string>();
+  /** The consumer that is away, and the nodes whose addresses it was given. */
+  #absent: { readonly consumer: FeedConsumer; readonly nodes: readonly string[] } | undefined;
   #gaps = 0;
 
   constructor(parts: FeedWatchParts) {
@@ -73,6 +75,7 @@ export class FeedWatch {
     const absent = this.#consumer(2);
     const workers = [1, 2].map((index) => this.#consumer(2 + index, { index, count: 2 }));
     this.#copies.push([live], [absent], workers);
+    this.#absent = { consumer: absent, nodes: cluster.machines().map((one) => one.name) };
     await scheduler.settle(absent.catchUp(), CALL_MS);
     // Only a new visit shows that a consumer has caught up, which rules out age as a gap's cause.
     this.#running.push(live.run({ awayMs: 0, visitMs: this.#isShort ? 5_000 : 1e9 }));
@@ -90,6 +93,7 @@ export class FeedWatch {
     const { scheduler } = world.cluster;
     for (const one of this.#copies.flat()) one.stop();
     await scheduler.settle(Promise.all(this.#running), CALL_MS);
+    this.#readdress();
     // An expiry reaches a copy later than a scan, so only a lasting difference counts.
     let lasting: ReadonlyMap<string, string> | undefined;
     let failure = '';
@@ -103,6 +107,14 @@ export class FeedWatch {
     this.#excused.forEach(() => findings.excuse('late-expiry'));
     for (const [where, how] of lasting ?? [])
       findings.add('feed-differs', `${where} ${how}`, { key: where.split(' ')[0] });
+  }
+
+  /** No client finds a cluster whose nodes have all changed while it was idle. It needs new addresses. */
+  #readdress(): void {
+    const { cluster } = this.#parts.world;
+    const { consumer, nodes = [] } = this.#absent ?? {};
+    if (nodes.every((name) => cluster.find(name) === undefined))
+      consumer?.restart(cluster.client(consumer.name));
   }
 
   /** Returns the differences, by key and copy. */

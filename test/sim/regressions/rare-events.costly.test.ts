@@ -1,13 +1,14 @@
 import { expect, it, vi } from 'vitest';
 import { loseStore } from '../../../src/sim/faults/data-loss.js';
 import { parseScenario } from '../../../src/sim/faults/scenario-file.js';
+import { FeedWatch } from '../../../src/sim/feed/feed-watch.js';
 import { Findings } from '../../../src/sim/run/findings.js';
 import { HealDrill } from '../../../src/sim/run/heal-drill.js';
 import { RingOperator } from '../../../src/sim/run/ring-operator.js';
 import { chanceOf } from '../../../src/sim/run/world.js';
 import { SimCluster } from '../../../src/sim/sim-cluster.js';
 import { withLittleUpkeep } from '../../support/cluster/booted-cluster.js';
-import { ChangingCluster } from '../../support/cluster/changing-cluster.js';
+import { ChangingCluster, MOVE_MS } from '../../support/cluster/changing-cluster.js';
 import { brokenRules, runSeed } from '../../support/sim/run-seed.js';
 import { worldOf } from '../../support/sim/world-of.js';
 
@@ -88,6 +89,26 @@ it('healing may keep a dead machine that the ring cannot spare', async () => {
     minutes: 0.1,
   });
   expect([brokenRules(report), report.excused]).toEqual([[], { 'needed-machine': 1 }]);
+});
+
+// With the bug, the consumer that was away dialled only nodes that had left.
+it('a consumer resumes from its cursor after every node that it knew has left', async () => {
+  const cluster = await ChangingCluster.of(3, 1, withLittleUpkeep);
+  const { world, findings, random } = operatorOf(cluster);
+  const feed = new FeedWatch({ world, findings, random, namespace: 'default' });
+  await feed.start();
+  for (const name of ['n4', 'n5', 'n6']) await cluster.join(name);
+  await cluster.change('n4', { action: 'commit' });
+  await cluster.planEnds();
+  for (const node of ['n1', 'n2', 'n3']) {
+    await cluster.change('n4', { action: 'leave', node }, { commit: true });
+    await cluster.until(() => cluster.find(node) === undefined, MOVE_MS);
+    await cluster.planEnds();
+  }
+  await cluster.put('n4', 'late', 'v');
+  await feed.finalCheck(cluster.client('auditor').client);
+  expect(findings.all()).toEqual([]);
+  expect(feed.counts().gaps).toBe(0);
 });
 
 it('a copy may keep a value that expires just before the clocks go back', async () => {
