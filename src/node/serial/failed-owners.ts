@@ -5,7 +5,7 @@ import type { Clock } from '../../env/clock.js';
 import { LruCache } from '../../stdx/lru-cache.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
 
-/** Failures that another owner may not have. An overload is none, because it must reach the client. */
+/** Failures that another owner may not have. KV_OVERLOADED is left out, so that clients slow down. */
 const OWN_FAULTS: ReadonlySet<ErrorCode> = new Set([
   'KV_NOT_READY',
   'KV_STORE_FAILED',
