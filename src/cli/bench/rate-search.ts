@@ -70,14 +70,18 @@ export class RateSearch {
 
   #failed(): void {
     this.#failures = 0;
+    // Until a rate has passed, the nodes may still be cold, so a failure sets no upper bound.
+    if (this.#good === 0) {
+      this.#rate = Math.max(LEAST_RATE, this.#rate / 2);
+      return;
+    }
     this.#bad = this.#rate;
     if (this.#holding) {
       this.#good = Math.max(LEAST_RATE, this.#rate * BACK_OFF);
       this.#rate = this.#good;
       return;
     }
-    if (this.#good === 0) this.#rate = Math.max(LEAST_RATE, this.#rate / 2);
-    else this.#narrow();
+    this.#narrow();
   }
 
   #narrow(): void {

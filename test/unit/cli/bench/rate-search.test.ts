@@ -27,6 +27,11 @@ describe('the rate search', () => {
     expect(search.rate).toBeGreaterThan(430 / 1.06);
   });
 
+  it('returns to the rates that failed while the nodes were still cold', () => {
+    const search = searched((window) => (window < 4 ? 0 : 430), 60);
+    expect(search.rate).toBeGreaterThan(430 / 1.06);
+  });
+
   it('backs off if the settled rate starts to fail', () => {
     const search = searched((window) => (window < 40 ? 430 : 300), 60);
     expect(search.holding).toBe(true);
