@@ -65,9 +65,13 @@ function rates(results: Results): string {
     ...cells(size, 'highest'),
   ]);
   return paragraphs(
-    'These are operations a second, with five quorum reads for each write. The three nodes shared two cores with their client.',
+    'These are operations a second, with five quorum reads for each write, in the median of five short rounds. The three nodes shared two cores with their client.',
     table('Values: | Rate with a p99 below 10 ms: | Its p99: | Highest rate: | Its p99:', rows),
-    `${failures(all.map(({ failed }) => failed))} ${source(run)}`,
+    `${failures(
+      rowsWith(run, 'failed')
+        .filter(({ load }) => load !== 'quick')
+        .map(({ failed }) => failed),
+    )} ${source(run)}`,
   );
 }
 

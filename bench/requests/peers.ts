@@ -1,10 +1,8 @@
 import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
-import { openLoop } from '../../src/cli/bench/loops.js';
-import { Tally } from '../../src/cli/bench/tally.js';
+import type { Tally } from '../../src/cli/bench/tally.js';
 import { asError } from '../../src/stdx/as-error.js';
-import { medianOf } from '../../src/stdx/median.js';
-import { clock, closedLoop, type Round } from '../support/closed-loop.js';
+import { closedLoop, type Round } from '../support/closed-loop.js';
 import { DataSet } from '../support/data-set.js';
 import { numberOf } from '../support/flags.js';
 import { startCassandra } from './peers/cassandra.js';
@@ -13,6 +11,7 @@ import { startEtcd } from './peers/etcd.js';
 import { latencyPlot, RATES, type Point } from './peers/latency-plot.js';
 import { untilCompiled } from './peers/until-compiled.js';
 import { startValkey } from './peers/valkey.js';
+import { pointOf, roundAt } from './rate-curve.js';
 import { startRealCluster } from '../support/real-cluster.js';
 import { printReport } from '../support/report.js';
 import { stealMeter } from '../support/usage.js';
@@ -111,15 +110,12 @@ async function measure(
 async function curveOf(store: Contender, { durationMs, warmUpMs, keys }: Options) {
   const data = new DataSet('user', keys, 10_240);
   let sent = 0;
-  const run = async (perSecond: number, ms: number): Promise<Tally> => {
-    const tally = new Tally();
-    await openLoop({ clock, perSecond, durationMs: ms, tally: () => tally }, async (n) => {
+  const run = (perSecond: number, ms: number): Promise<Tally> =>
+    roundAt(perSecond, ms, async (n) => {
       const key = data.key(sent++ * 7_919);
       if (n % 6 === 0) await store.put(key, data.value(n));
       else if (!(await store.get(key))) throw new Error('a key is missing');
     });
-    return tally;
-  };
   await run(1_000, warmUpMs);
   const points = [];
   for (const perSecond of RATES) {
@@ -127,11 +123,8 @@ async function curveOf(store: Contender, { durationMs, warmUpMs, keys }: Options
     const rounds: Tally[] = [];
     while (rounds.length < ROUNDS_OF_A_POINT)
       rounds.push(await run(perSecond, durationMs / ROUNDS_OF_A_POINT));
-    const msAt = (percent: number): number =>
-      Number(medianOf(rounds.map((round) => round.all().percentile(percent))).toFixed(1));
-    const failed = rounds.reduce((sum, round) => sum + round.failed + round.missed, 0);
     const stealPercent = (100 * steal()).toFixed(1);
-    const point = { perSecond, p50Ms: msAt(50), p99Ms: msAt(99), failed, stealPercent };
+    const point = { ...pointOf(perSecond, rounds), stealPercent };
     points.push(point);
     if (point.failed > 0 || point.p99Ms > OVERLOADED_MS) break;
   }

@@ -1,52 +1,76 @@
 import { parseArgs } from 'node:util';
-import { GOAL_P99_MS } from '../../src/cli/bench/rate-search.js';
-import { sizeOf } from '../support/flags.js';
+import { medianOf } from '../../src/stdx/median.js';
+import { closedLoop, type Round } from '../support/closed-loop.js';
+import { DataSet } from '../support/data-set.js';
+import { positiveOf, sizeOf } from '../support/flags.js';
 import { startRealCluster } from '../support/real-cluster.js';
 import { printReport } from '../support/report.js';
+import { curveInTurns, lastQuickOf, roundAt } from './rate-curve.js';
 
 /**
- * Runs `kv bench` on three nodes, for each of `--sizes`: once to find the highest rate with a p99 below
- * 10 ms, and once as fast as the nodes can go. There are five quorum reads for each write.
+ * Measures three new nodes for each of `--sizes`: at rising fixed rates, to find the last with a p99
+ * below 10 ms, and then as fast as they can go. There are five quorum reads for each write.
  */
 const { values: flags } = parseArgs({
   options: {
     sizes: { type: 'string', default: '100,1000,10000' },
-    duration: { type: 'string', default: '30s' },
+    rounds: { type: 'string', default: '5' },
+    round: { type: 'string', default: '4' },
     json: { type: 'boolean', default: false },
   },
 });
 const sizes = flags.sizes.split(',').map((size) => sizeOf('--sizes', size));
-const LOADS = { quick: ['--p99', `${GOAL_P99_MS}ms`], highest: ['--concurrency', '256'] };
+const rounds = positiveOf('--rounds', flags.rounds);
+const roundMs = 1_000 * positiveOf('--round', flags.round);
 
-interface BenchResult {
-  readonly perSecond: number;
-  readonly failed: number;
-  readonly total: { readonly p99Ms: number };
+const RATES = [250, 500, 750, 1_000, 1_500, 2_000, 3_000, 4_000, 6_000, 8_000, 12_000, 16_000];
+/** Above this share of the warm-up's rate, a round would leave a backlog for the next. */
+const TRIED_SHARE = 0.4;
+const KEYS = 10_000;
+const IN_FLIGHT = 256;
+const WARM_UP_ROUNDS = 4;
+
+async function measure(valueBytes: number) {
+  const cluster = await startRealCluster(3);
+  const client = cluster.client();
+  const data = new DataSet('user', KEYS, valueBytes);
+  let sent = 0;
+  const operate = async (n: number): Promise<void> => {
+    const key = data.key(sent++ * 7_919);
+    if (n % 6 === 0) await client.put(key, data.value(n), { level: 'quorum' });
+    else if (!(await client.get(key, { level: 'quorum' })).found)
+      throw new Error('a key is missing');
+  };
+  const saturate = (durationMs: number): Promise<Round> =>
+    closedLoop({ pids: cluster.pids, inFlight: IN_FLIGHT, durationMs }, operate);
+  try {
+    await data.load(client);
+    const warm = await saturate(WARM_UP_ROUNDS * roundMs);
+    const rates = RATES.filter((rate, at) => at === 0 || rate <= TRIED_SHARE * warm.perSecond);
+    // Single operations take other paths through the code than batches.
+    await roundAt(medianOf(rates), WARM_UP_ROUNDS * roundMs, operate);
+    const curve = await curveInTurns(rates, rounds, (rate) => roundAt(rate, roundMs, operate));
+    const full: Round[] = [];
+    while (full.length < rounds) full.push(await saturate(roundMs));
+    const highest = {
+      perSecond: Math.round(medianOf(full.map(({ perSecond }) => perSecond))),
+      p50Ms: Number(medianOf(full.map(({ p50Ms }) => p50Ms)).toFixed(1)),
+      p99Ms: Number(medianOf(full.map(({ p99Ms }) => p99Ms)).toFixed(1)),
+      failed: full.reduce((sum, { failed }) => sum + failed, 0),
+    };
+    return { curve, highest };
+  } finally {
+    await client.close();
+    await cluster.stop();
+  }
 }
 
-const cluster = await startRealCluster(3);
-
-/** Each run drops its namespace, and that work must not slow the next. */
-async function cleanedUp(): Promise<void> {
-  for (const node of ['n1', 'n2', 'n3']) await cluster.kv('job', 'watch', `drop-${node}`);
+const [points, rows] = [[] as object[], [] as object[]];
+for (const bytes of sizes) {
+  const size = bytes % 1000 === 0 ? `${bytes / 1000}KB` : `${bytes}B`;
+  const { curve, highest } = await measure(bytes);
+  points.push(...curve.map((point) => ({ size, ...point })));
+  rows.push({ size, load: 'quick', ...lastQuickOf(curve) }, { size, load: 'highest', ...highest });
 }
-
-const rows = [];
-try {
-  for (const bytes of sizes)
-    for (const [load, options] of Object.entries(LOADS)) {
-      const shared = ['--value-size', String(bytes), '--duration', flags.duration, '--json'];
-      // A missed goal ends the command with an error, but is a result too.
-      const stdout = await cluster.attempt('bench', ...options, ...shared);
-      const { result } = JSON.parse(stdout) as { readonly result?: BenchResult };
-      if (result === undefined) throw new Error(`kv bench failed: ${stdout}`);
-      const { perSecond, failed, total } = result;
-      const p99Ms = Number(total.p99Ms.toFixed(2));
-      const size = bytes % 1000 === 0 ? `${bytes / 1000}KB` : `${bytes}B`;
-      rows.push({ size, load, perSecond: Math.round(perSecond), p99Ms, failed });
-      await cleanedUp();
-    }
-} finally {
-  await cluster.stop();
-}
+printReport('the median round at each fixed rate', points, flags);
 printReport('operations a second on three nodes', rows, flags);

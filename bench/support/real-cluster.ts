@@ -31,8 +31,6 @@ export interface RealCluster {
   directoryOf(name: string): string;
   /** Runs a command on the cluster, and returns its output. @throws Error if it fails */
   kv(...words: readonly string[]): Promise<string>;
-  /** Like `kv`, but returns the output of a command that fails too. */
-  attempt(...words: readonly string[]): Promise<string>;
   /** Returns a metric without labels, from each node that runs. */
   metric(name: string): Promise<number[]>;
   /** Starts another node, which is staged to join. */
@@ -99,11 +97,6 @@ export async function startRealCluster(
     },
     directoryOf: (name) => join(dir, name),
     kv: (...words) => outputOf(stage.kv([...words, '-e', nodes.endpoints()])),
-    attempt: async (...words) => {
-      const command = stage.kv([...words, '-e', nodes.endpoints()]);
-      await command.ended;
-      return command.stdout;
-    },
     metric: (name) => Promise.all(nodes.running().map(({ ready }) => metricOf(ready.http, name))),
     add,
     kill: async (name, signal) => {
