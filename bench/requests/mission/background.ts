@@ -171,7 +171,7 @@ async function duringPlans(stage: Stage, kind: 'join' | 'decommission'): Promise
       await begin(next);
       return;
     }
-    await until('the cleanup', async () => (await totalBytes()) < 1.02 * loadedBytes);
+    await until('the cleanup', isCleanedUp);
     if (fourth === undefined) await cluster.add(`x${randomInt(1e6)}`);
     else await changeWhenAccepted(admin, { action: 'leave', node: fourth });
     await changeWhenAccepted(admin, { action: 'commit' });
@@ -179,6 +179,12 @@ async function duringPlans(stage: Stage, kind: 'join' | 'decommission'): Promise
   const totalBytes = async (): Promise<number> =>
     (await members()).reduce((sum, { report }) => sum + (report?.loadBytes ?? 0), 0);
   const loadedBytes = 3 * stage.data.keys * (stage.options.valueBytes + RECORD_BYTES);
+  /** Up to 0.7.0, only the loads show a cleanup. Since then, only its job does. */
+  const isCleanedUp = async (): Promise<boolean> =>
+    (await totalBytes()) < 1.02 * loadedBytes &&
+    (await askAll(stage, (node, ms) => node.storage(ms))).every(
+      ({ cleanups }) => (cleanups?.rows.length ?? 0) === 0,
+    );
   await finish();
   let [bytes, lastTotal] = [0, 0];
   return await during(stage, {
