@@ -79,7 +79,7 @@ const GROUPS: readonly Readonly<Record<string, Case>>[] = [
 async function runGroup(
   cases: ReadonlyMap<string, Case>,
   options: Options,
-  { nodes, prepare, floor }: Layout & { readonly floor: Side | undefined },
+  { nodes, clientArgs, prepare, floor }: Layout & { readonly floor: Side | undefined },
 ): Promise<void> {
   const { keys, valueBytes, build, connections, json } = options;
   const isCold = cases.has('disk');
@@ -96,7 +96,7 @@ async function runGroup(
   await data.load(admin);
   const tls = loadTls(devLogin(cluster.directoryOf('')));
   const store = { build, connections, options: { endpoints: cluster.endpoints, tls } };
-  const client = await startClient({ keys, valueBytes, isCold, store });
+  const client = await startClient({ keys, valueBytes, isCold, store }, clientArgs);
   const probe = options.hasOwnCore ? await probeOwnCore(cluster) : undefined;
   const stage = { options, cluster, admin, data, floor, kv: { servers: cluster, client, probe } };
   if (!isCold) await warmUp(stage);

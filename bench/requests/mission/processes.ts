@@ -32,8 +32,10 @@ function bundled(name: string): string {
   return outfile;
 }
 
-export async function startClient(setup: ClientSetup): Promise<ChildProcess> {
-  const execArgv = 'ports' in setup.store ? FLOOR_ARGS : [];
+export async function startClient(
+  setup: ClientSetup,
+  execArgv: string[] = [],
+): Promise<ChildProcess> {
   const client = fork(bundled('client'), { execArgv, serialization: 'advanced' });
   await answer(client, setup);
   return client;
@@ -47,6 +49,8 @@ export async function startProbe(port: number): Promise<ChildProcess> {
 
 export interface Layout {
   readonly nodes: number;
+  /** Node.js options for kv's client. */
+  readonly clientArgs?: string[];
   /** Called before the processes of a role start. */
   readonly prepare?: (role: 'nodes' | 'client') => void;
 }
@@ -67,7 +71,10 @@ export async function startFloor(
   const links = Array.from({ length: connections }, () => ports).flat();
   return {
     servers: { pids: nodes.flatMap(({ pid }) => pid ?? []) },
-    client: await startClient({ keys: FLOOR_KEYS, valueBytes, store: { ports: links } }),
+    client: await startClient(
+      { keys: FLOOR_KEYS, valueBytes, store: { ports: links } },
+      FLOOR_ARGS,
+    ),
   };
 }
 
