@@ -53,11 +53,15 @@ function ratesOf(results: Results): readonly [writes: number, reads: number] {
 function rates(results: Results): string {
   const run = finished(results, 'rates');
   const all = rowsWith(run, 'load');
+  const curves = rowsWith(run, 'perSecond').filter(({ load }) => load === undefined);
   const cells = (size: string, load: string): readonly string[] => {
     const row = all.find((one) => one.size === size && one.load === load);
     const isMissed = load === 'quick' && number(row?.p99Ms) >= GOAL_P99_MS;
     const rate = count(Number(number(row?.perSecond).toPrecision(2)));
-    return isMissed ? ['none', ''] : [rate, `${rounded(row?.p99Ms)} ms`];
+    if (isMissed) return ['none', ''];
+    const lastTried = curves.findLast((point) => point.size === size);
+    const isBound = load === 'quick' && row?.perSecond === lastTried?.perSecond;
+    return [isBound ? `at least ${rate}` : rate, `${rounded(row?.p99Ms)} ms`];
   };
   const rows = [...new Set(all.map(({ size }) => text(size)))].map((size) => [
     size.replace(/(?<=\d)(?=\D)/, ' '),
@@ -65,7 +69,7 @@ function rates(results: Results): string {
     ...cells(size, 'highest'),
   ]);
   return paragraphs(
-    'These are operations a second, with five quorum reads for each write, in the median of five short rounds. The three nodes shared two cores with their client.',
+    'These are operations a second, with five quorum reads for each write, in the median of five short rounds. The three nodes shared two cores with their client, which had a [larger heap](../reference/client.md#garbage-collection).',
     table('Values: | Rate with a p99 below 10 ms: | Its p99: | Highest rate: | Its p99:', rows),
     `${failures(
       rowsWith(run, 'failed')

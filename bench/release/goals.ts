@@ -49,19 +49,22 @@ export function goals(results: Results): string {
 /** One high figure is a miss, but the goal is met only if every case has a result. */
 function latency(results: Results): [measured: string, met: string] {
   const steady = [casesOf(results, 'steady')[0], steadyBeforeWork(results)];
-  const disk = results.variants && casesOf(results, 'variants').find(({ name }) => name === 'disk');
+  const variants = results.variants === undefined ? [] : casesOf(results, 'variants');
+  const disk = variants.find(({ name }) => name === 'disk');
   const work = casesOf(results, 'work', 'plans').filter(({ name }) => name !== 'restart');
   const fromMemory = highest(steady.flatMap((one) => one?.p99s ?? []));
   const fromDisk = highest(disk?.p99s ?? []);
+  const withTls = highest(variants.find(({ name }) => name === 'tls')?.p99s ?? []);
   const duringWork = highest([...work.flatMap(({ p99s }) => p99s), ...soakP99s(results)]);
   const floor = disk?.report && highest(p99sOf(disk.report, 'floor'));
   const isFloorSlow = floor !== undefined && floor >= GOAL_P99_MS;
   const measured = [
     `${msOf(fromMemory)} from memory`,
     `${msOf(fromDisk)} from disk${isFloorSlow ? `, where a bare Node.js server took ${msOf(floor)}` : ''}`,
+    `${msOf(withTls)} with TLS`,
     `Up to ${msOf(duringWork)} during repairs, backups and joins`,
   ].join('. ');
-  const all = [fromMemory, fromDisk, duringWork];
+  const all = [fromMemory, fromDisk, withTls, duringWork];
   if (all.some((p99) => p99 !== undefined && p99 >= GOAL_P99_MS))
     return [measured, verdictOf(false)];
   const isWhole = !all.includes(undefined) && work.every(({ report }) => report !== undefined);

@@ -108,7 +108,7 @@ describe('the figures of a release', () => {
     const total = { verdict: 'passed', lastHalfWriteP99Ms: 5, lastHalfReadP99Ms: 5 };
     return {
       steady: run('steady'),
-      variants: run('disk'),
+      variants: run('disk', 'tls'),
       work: {
         ...run('scan'),
         reports: [cases.again ?? caseOf('steady', 5), ...run('scan').reports],
@@ -130,6 +130,7 @@ describe('the figures of a release', () => {
     [{ steady: { ...caseOf('steady', 14), ...medians } }, '7.0 ms from memory', 'yes'],
     [{ again: caseOf('steady', 12) }, '12 ms from memory', '**no**'],
     [{ again: caseOf('steady', 12, 'noise') }, '5.0 ms from memory', 'yes'],
+    [{ tls: caseOf('tls', 19) }, '19 ms with TLS', '**no**'],
     [{ disk: caseOf('disk', 4, 'noise') }, 'No result from disk', 'not shown'],
     [
       { disk: caseOf('disk', 17) },
@@ -149,6 +150,22 @@ describe('the figures of a release', () => {
     ];
     const table = written('rates', { rates: runOf([{ rows }]) }).after.replaceAll(' ', '');
     expect(table).toContain('|1KB|3,100|8.4ms|20,000|41ms|\n|10KB|none||5,000|99ms|');
+  });
+
+  it('say so if no rate that was tried missed 10 ms', () => {
+    const point = (size: string, perSecond: number, p99Ms: number) => ({
+      size,
+      perSecond,
+      p99Ms,
+      failed: 0,
+    });
+    const curves = [point('1KB', 500, 4), point('1KB', 750, 12), point('10KB', 500, 6)];
+    const rows = [point('1KB', 500, 4), point('10KB', 500, 6)].flatMap((one) => [
+      { ...one, load: 'quick' },
+      { ...one, load: 'highest', perSecond: 9_000 },
+    ]);
+    const { after } = written('rates', { rates: runOf([{ rows: curves }, { rows }]) });
+    expect(after.replaceAll(' ', '')).toContain('|1KB|500|4.0ms|9,000|4.0ms|\n|10KB|atleast500|');
   });
 
   it('put the load alone beside the work of the same run, with the speed of the machine', () => {
