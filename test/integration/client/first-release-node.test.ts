@@ -2,6 +2,7 @@ import { Metadata } from '@grpc/grpc-js';
 import { expect, it } from 'vitest';
 import { KvClient } from '../../../src/client/client.js';
 import { GrpcClientTransport } from '../../../src/client/grpc/grpc-client-transport.js';
+import { pause } from '../../../src/env/pause.js';
 import { KvService } from '../../../src/generated/kv/v1/kv.js';
 import { decodeClientFrame } from '../../../src/rpc/wire/client-frame.js';
 import { ProtoWriter } from '../../../src/rpc/wire/proto-writer.js';
@@ -11,6 +12,9 @@ import { rawMethod } from '../../../src/server/grpc/raw-method.js';
 import type { FrameServerCall } from '../../../src/server/grpc/serving-stream.js';
 import { utf8Decode } from '../../../src/stdx/bytes.js';
 import { realEnv } from '../../support/rpc/grpc-fixtures.js';
+
+/** Often enough that the node never seems silent. An unpaced loop would keep the cores busy. */
+const OTHER_CALLS_EVERY_MS = 10;
 
 const FOUND = {
   kind: 'read',
@@ -81,7 +85,10 @@ it('the client resends an operation that a first-release node dropped while serv
     ended.abort();
   });
   const others = (async (): Promise<void> => {
-    while (!ended.signal.aborted) await client.get('other');
+    while (!ended.signal.aborted) {
+      await client.get('other');
+      await pause(env.clock, OTHER_CALLS_EVERY_MS);
+    }
   })();
   await expect(read).resolves.toMatchObject({ found: true });
   await others;
