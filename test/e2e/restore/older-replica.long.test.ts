@@ -78,8 +78,15 @@ describe('a restore beside a replica of 0.4.0', { timeout: 240_000 }, () => {
     if (name === 'both-new') expect(row).toMatch(/\d+%/);
     expect(await kv('status')).toContain(id);
     await kv(`job cancel ${id} --yes`);
+    // 0.4.0 refuses no batch, so the command must learn from its next report. A fast machine would
+    // write every key before then, unless the batches have to wait for the other replica.
+    const other = cluster.node('n1').process;
+    if (name === 'older-node') other.signal('SIGSTOP');
     run.signal('SIGCONT');
-    expect(await run.ended, run.stderr).toMatchObject({ code: 6 });
+    const ended = await run.ended;
+    other.signal('SIGCONT');
+    await cluster.settled();
+    expect(ended, run.stderr).toMatchObject({ code: 6 });
     expect(await rightKeys(name)).toBeLessThan(SIZES.large);
   });
 
