@@ -17,7 +17,7 @@ import { NoResponse } from '../core/no-response.js';
 import type { Clock } from '../env/clock.js';
 import { formatAddress } from '../stdx/address.js';
 import { NOTICE_HEADER, setClaim, type RoutedMethod } from './caller-header.js';
-import { endDialsWith, endLookupsWith } from './channel-dials.js';
+import { endDialsWith } from './channel-dials.js';
 import { CHANNEL_OPTIONS } from './channel-options.js';
 import {
   ConnectionDropped,
@@ -309,7 +309,6 @@ export class Connection {
       'grpc.max_receive_message_length': this.#receiveBytes,
     });
     endDialsWith(this.#client);
-    if (this.#hooks.signal !== undefined) endLookupsWith(this.#client);
     return this.#client;
   }
 

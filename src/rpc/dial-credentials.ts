@@ -54,7 +54,7 @@ export type DialConnector = ReturnType<CreateConnector> & {
 export interface SocketHooks {
   /** Called with each TCP socket that connects. */
   readonly onSocket?: ((socket: Socket) => void) | undefined;
-  /** Ends every socket and lookup when it aborts, even with calls in flight. */
+  /** Ends every socket when it aborts, even with calls in flight. */
   readonly signal?: AbortSignal | undefined;
 }
 

@@ -38,16 +38,13 @@ const NAME_SERVER = `
   });`;
 
 describe('a name server that is silent', () => {
-  it('does not outlast close()', async () => {
+  it('does not hide a name that the system has cached', async () => {
     const body = `${NAME_SERVER}
-      const kv = clientOf('n2', 7400);
-      const call = outcomeOf(kv.get('k'));
-      server.ref();
-      await once(server, 'message');
-      server.unref();
-      kv.close();
-      console.log(await call);`;
-    expect(await leftAfter(stage, body, isolated())).toBe('KV_UNREACHABLE\n[] 0\n');
+      const { promises: system } = await import('node:dns');
+      system.lookup = async () => [{ address: '127.0.0.1', family: 4 }];
+      const error = await library.connect('cached', { failFast: true }).catch((error) => error);
+      console.log(error.message);`;
+    expect(await leftAfter(stage, body, isolated())).toContain('cached:7400: connection refused');
   });
 
   it.each(['n1', 'listed'])('does not hide %s, which the system can resolve', async (host) => {
