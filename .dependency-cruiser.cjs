@@ -2,14 +2,17 @@
  * Layer rules: which layers may import each other, and where each package may be used. See
  * docs/internals/architecture.md.
  *
- * Imports go one way: stdx < core < {wording, env} < {store, server, client} <
+ * Imports go one way: stdx < core < {wording, env} < measures < pacing < {store, server, client} <
  * restore < {node, router} < sim < {cli, commands}.
  */
 const layers = {
   stdx: '^src/stdx/',
+  paceLimits: '^src/pacing/pace-limits[.]',
   core: '^src/core/',
   wording: '^src/wording/',
   env: '^src/env/',
+  measures: '^src/measures/',
+  pacing: '^src/pacing/(?!pace-limits[.])',
   rpc: '^src/rpc/',
   host: '^src/host/',
   store: '^src/store/(?!io/)',
@@ -32,16 +35,21 @@ const layers = {
   commands: '^src/commands/',
 };
 
-const base = ['env', 'core', 'stdx'];
+const pure = ['core', 'paceLimits', 'stdx'];
+const base = ['pacing', 'measures', 'env', ...pure];
 const serving = ['server', 'redis', 'redisIo', 'host', 'rpc', 'generated', ...base];
 const programs = ['client', 'clientGrpc', 'tui', 'restoreIo', 'routerIo', 'nodeIo', 'sim'];
 
 /** The other layers that each layer may import. */
 const allowed = {
   stdx: [],
-  core: ['stdx'],
-  wording: ['core', 'stdx'],
-  env: ['core', 'stdx'],
+  paceLimits: [],
+  core: pure,
+  wording: pure,
+  // Only their types: see the rule env-imports-only-types.
+  env: ['pacing', 'measures', ...pure],
+  measures: ['env', ...pure],
+  pacing: ['measures', 'env', ...pure],
   rpc: ['generated', ...base],
   host: ['wording', ...base],
   store: base,
@@ -61,14 +69,17 @@ const allowed = {
   generated: [],
   tui: ['client', 'clientGrpc', 'host', 'wording', ...base],
   cli: [...programs, 'server', 'storeIo', 'host', 'wording', ...base],
-  commands: ['cli', ...programs, 'server', 'host', 'wording', 'core', 'stdx'],
+  commands: ['cli', ...programs, 'server', 'host', 'wording', ...pure],
 };
 
 const why = {
   stdx: 'stdx has no database concepts, so it can be read and tested alone.',
+  paceLimits: 'the numbers of the pacing import nothing, so that even core can read them.',
   core: 'core is pure, so a property test or an oracle can check every decision.',
   wording: 'wording turns the views of core into sentences that nodes and tools share.',
   env: 'env defines the interfaces to the outside world in terms of core.',
+  measures: 'measures observes a process through env, and does not act on what it sees.',
+  pacing: 'pacing serves the store and the node, so it depends on neither.',
   rpc: 'rpc serves both ends of a connection, so it depends on neither.',
   host: 'host holds what both a node and the CLI need from the machine, so it depends on neither.',
   store: 'the storage engine can be read and tested without the database around it.',
@@ -129,9 +140,12 @@ const nodeRules = nodeOrder.map((name, index) => ({
 
 const deterministic = [
   'stdx',
+  'paceLimits',
   'core',
   'wording',
   'env',
+  'measures',
+  'pacing',
   'store',
   'node',
   'restore',
@@ -175,6 +189,13 @@ const packageRules = [
 const s3Thread = '^src/host/objects/s3-(worker|operations|requests)';
 
 const otherRules = [
+  {
+    name: 'env-imports-only-types',
+    comment: 'A NodeEnv carries the meters and the scheduler, but env runs none of their code.',
+    severity: 'error',
+    from: { path: layers.env },
+    to: { path: [layers.measures, layers.pacing], dependencyTypesNot: ['type-only'] },
+  },
   {
     name: 'sdk-in-s3-thread',
     comment: 'Only the bundle of the S3 thread has the AWS SDK. Use s3-store.ts.',

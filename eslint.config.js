@@ -7,7 +7,10 @@ import tseslint from 'typescript-eslint';
  * imports; this file checks their use of globals.
  */
 const deterministic = {
-  files: ['src/{stdx,core,wording,env,store,node,restore,sim,client,router,redis}/**'],
+  files: [
+    'src/{stdx,core,wording,env,measures,pacing}/**',
+    'src/{store,node,restore,sim,client,router,redis}/**',
+  ],
   ignores: ['src/{store,node,restore,router,redis}/**/io/**', 'src/client/grpc/**'],
 };
 

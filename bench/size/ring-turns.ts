@@ -9,7 +9,6 @@ import { FRESH_ACCEPTOR } from '../../src/core/paxos/acceptor.js';
 import type { TopologyChange } from '../../src/core/rebalance/topology-views.js';
 import type { NodeReport } from '../../src/core/views/node-views.js';
 import type { Clock } from '../../src/env/clock.js';
-import { inForeground } from '../../src/env/incremental.js';
 import { TaskGroup } from '../../src/env/task-group.js';
 import { admitMember } from '../../src/node/metadata/admit-member.js';
 import type { Decide } from '../../src/node/metadata/change-driver.js';
@@ -19,6 +18,7 @@ import { PlanFollower, type PlanFollowerParts } from '../../src/node/rebalance/p
 import { TopologyAdmin } from '../../src/node/rebalance/topology-admin.js';
 import { RepairCycle } from '../../src/node/repair/repair-cycle.js';
 import { ReplicaPlanCache } from '../../src/node/routing/replica-plan-cache.js';
+import { inForeground } from '../../src/pacing/incremental.js';
 import { withoutKnownParts } from '../../src/rpc/known-description.js';
 import { idOf } from '../../src/sim/gossip/gossip-members.js';
 import { MetricsRecorder } from '../../src/sim/recorders.js';

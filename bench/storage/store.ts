@@ -7,7 +7,7 @@ import { Tally } from '../../src/cli/bench/tally.js';
 import { encodeDataKey } from '../../src/core/version/data-key.js';
 import { encodeRecord } from '../../src/core/version/record-codec.js';
 import type { NodeEnv } from '../../src/env/env.js';
-import { LatencyMeter } from '../../src/env/latency-meter.js';
+import { LatencyMeter } from '../../src/measures/latency-meter.js';
 import { LogRecorder, MetricsRecorder } from '../../src/sim/recorders.js';
 import { SeededRandom } from '../../src/sim/seeded-random.js';
 import { medianOf } from '../../src/stdx/median.js';

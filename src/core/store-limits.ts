@@ -1,6 +1,6 @@
 /**
  * Limits for a store's queues, caches and background work. Sizes are in bytes, times in
- * milliseconds. Rates are in `pace-limits.ts`.
+ * milliseconds. Rates are in `pacing/pace-limits.ts`.
  */
 export const STORE_LIMITS = {
   /** Maximum size of a writer batch, unless it is a single larger record. */

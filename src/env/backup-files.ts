@@ -2,7 +2,7 @@ import type { BackupSpec } from '../core/backup/backup-spec.js';
 import type { PartProgress } from '../core/backup/backup-views.js';
 import type { BackupSegment, Manifest, ManifestHead } from '../core/backup/manifest.js';
 import type { ClusterMetadata } from '../core/metadata/cluster-metadata.js';
-import type { Pacer } from './pacer.js';
+import type { Pacer } from '../pacing/pacer.js';
 
 /** One node's place in a backup directory. */
 export interface BackupPlace extends Pick<BackupSpec, 'dir' | 's3Endpoint' | 'keyId'> {

@@ -1,3 +1,5 @@
+import type { Measures } from '../measures/thread-sampler.js';
+import type { WorkScheduler } from '../pacing/work-scheduler.js';
 import type { AuditSink } from './audit.js';
 import type { Buggify } from './buggify.js';
 import type { Clock } from './clock.js';
@@ -7,10 +9,8 @@ import type { ProcessFacts } from './process-facts.js';
 import type { Random } from './random.js';
 import type { Disk, RecordDisk } from './storage.js';
 import type { ThreadProbe } from './thread-probe.js';
-import type { Measures } from './thread-sampler.js';
 import type { NodeTls } from './tls.js';
 import type { Transport } from './transport.js';
-import type { WorkScheduler } from './work-scheduler.js';
 
 /** All of a node's external dependencies. A node can be constructed from these alone. */
 export interface NodeEnv extends Measures {

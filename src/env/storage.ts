@@ -1,8 +1,8 @@
 import type { BackupSegment } from '../core/backup/manifest.js';
 import type { LogFigures } from '../core/views/log-views.js';
+import type { WorkScheduler } from '../pacing/work-scheduler.js';
 import type { Eventually } from '../stdx/eventually.js';
 import type { OrderedRead, WantedRecords } from './ordered-read.js';
-import type { WorkScheduler } from './work-scheduler.js';
 
 /** One operation in a batch. */
 export type BatchOperation =

@@ -3,7 +3,7 @@ import type { NamespaceIds } from '../core/views/slow-views.js';
 import type { LogIn } from '../env/caller-access.js';
 import type { Timer } from '../env/clock.js';
 import type { Logger } from '../env/log.js';
-import type { Backlog, PauseWatch } from '../env/pause-watch.js';
+import type { Backlog, PauseWatch } from '../measures/pause-watch.js';
 import { FifoQueue } from '../stdx/fifo-queue.js';
 import { formatSize } from '../stdx/size.js';
 import { Client, loginFailure } from './client.js';

@@ -1,5 +1,5 @@
 import { KvError } from '../core/errors.js';
-import { Backlog, staleInput, type PauseWatch } from '../env/pause-watch.js';
+import { Backlog, staleInput, type PauseWatch } from '../measures/pause-watch.js';
 
 /** Returns the refusal for the writes of one piece of input, if its client may have given up on them. */
 export type Staleness = () => KvError | undefined;

@@ -5,7 +5,7 @@ import { isWrite, type ClientRequest } from '../core/operations.js';
 import type { RouterReport } from '../core/views/router-views.js';
 import type { Clock } from '../env/clock.js';
 import type { Counter, Metrics, Observer } from '../env/metrics.js';
-import { OperationStats } from '../env/operation-stats.js';
+import { OperationStats } from '../measures/operation-stats.js';
 import { Rate } from '../stdx/rate.js';
 
 /** A router's operations over the last 5 seconds. */

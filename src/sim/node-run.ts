@@ -1,4 +1,4 @@
-import { createMeasures, type Measures } from '../env/thread-sampler.js';
+import { createMeasures, type Measures } from '../measures/thread-sampler.js';
 import type { KvNode } from '../node/node.js';
 import { assert } from '../stdx/assert.js';
 import type { MetricsRecorder } from './recorders.js';

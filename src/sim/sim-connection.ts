@@ -7,7 +7,7 @@ import {
   type ClientRequest,
   type ClientResult,
 } from '../core/operations.js';
-import type { Measures } from '../env/thread-sampler.js';
+import type { Measures } from '../measures/thread-sampler.js';
 import { StarvationGate } from '../node/admission/starvation-gate.js';
 import { describeNode, nodeAdminCalls } from '../node/node-admin-calls.js';
 import type { KvNode } from '../node/node.js';

@@ -1,10 +1,10 @@
 import { expected } from '../core/errors.js';
-import { PACE } from '../core/pace-limits.js';
 import { DATA_KEY_HEADER, DATA_KEYS, namespaceOfData } from '../core/version/data-key.js';
 import { valueBytesOf, type DecodedHead } from '../core/version/record-codec.js';
 import type { NodeEnv } from '../env/env.js';
-import { Pacer } from '../env/pacer.js';
 import type { BatchOperation, RecordStorage } from '../env/storage.js';
+import { PACE } from '../pacing/pace-limits.js';
+import { Pacer } from '../pacing/pacer.js';
 import { compareBytes, readU48be, writeU48be } from '../stdx/bytes.js';
 import type { TreeStore } from './hash-tree/page-scanner.js';
 import { decodeHead } from './read-many.js';

@@ -1,8 +1,8 @@
 import { LIMITS } from '../core/limits.js';
 import { DATA_KEYS } from '../core/version/data-key.js';
 import type { NodeEnv } from '../env/env.js';
-import type { PacerEnv } from '../env/pacer.js';
 import type { RecordStorage } from '../env/storage.js';
+import type { PacerEnv } from '../pacing/pacer.js';
 
 /** The last measurement of the records' size on disk. It is renewed in the background. */
 export class MeasuredSize {

@@ -1,7 +1,7 @@
 import type { KvError } from '../core/errors.js';
 import type { NodeEnv } from '../env/env.js';
-import type { PacerEnv } from '../env/pacer.js';
 import type { RecordStorage, StorageOptions } from '../env/storage.js';
+import type { PacerEnv } from '../pacing/pacer.js';
 import type { SpaceUse } from './disk-reserve.js';
 import { KeyCounts } from './key-counts.js';
 import { DroppedFrames } from './loss/dropped-frames.js';

@@ -1,9 +1,9 @@
 import { expected, KvError } from '../core/errors.js';
 import type { Buggify } from '../env/buggify.js';
 import type { Clock } from '../env/clock.js';
-import type { LatencyMeter } from '../env/latency-meter.js';
 import type { BatchOperation, RecordStorage, ValueHead } from '../env/storage.js';
 import { StoreDamage } from '../env/store-damage.js';
+import type { LatencyMeter } from '../measures/latency-meter.js';
 import { asError } from '../stdx/as-error.js';
 import { assert } from '../stdx/assert.js';
 import { Deferred } from '../stdx/deferred.js';

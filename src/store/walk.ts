@@ -1,6 +1,6 @@
 import { STORE_LIMITS } from '../core/store-limits.js';
-import type { Pacer } from '../env/pacer.js';
 import type { HeadEntry, KeyRange, StorageEntry } from '../env/storage.js';
+import type { Pacer } from '../pacing/pacer.js';
 import { keyAfter } from './background-store.js';
 
 type Entry = HeadEntry | StorageEntry;

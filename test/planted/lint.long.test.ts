@@ -110,6 +110,8 @@ describe('lint rules', () => {
     'src/core/limits.ts',
     'src/wording/verdict.ts',
     'src/env/clock.ts',
+    'src/measures/slow-log.ts',
+    'src/pacing/pacer.ts',
     'src/store/store.ts',
     'src/node/node.ts',
     'src/node/backup/backup-job.ts',

@@ -28,7 +28,7 @@ import type { OwnersQuery, OwnersView, RingView } from '../../core/views/ring-vi
 import type { RouterReport, RouterReported } from '../../core/views/router-views.js';
 import type { StatusQuery, StatusView } from '../../core/views/status-views.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
-import { inBackground, nextTurn } from '../../env/incremental.js';
+import { inBackground, nextTurn } from '../../pacing/incremental.js';
 import { memoize } from '../../stdx/memoize.js';
 import type { Steps } from '../../stdx/steps.js';
 import { unreachable } from '../../stdx/unreachable.js';

@@ -10,7 +10,7 @@ import type { NodeReport, NodeView, OperationView } from '../../core/views/node-
 import type { AlertView, Health, RangesView, StatusView } from '../../core/views/status-views.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import { lacksFirstVote } from '../../core/views/voter-state.js';
-import { mapped } from '../../env/incremental.js';
+import { mapped } from '../../pacing/incremental.js';
 import { formatAddress } from '../../stdx/address.js';
 import { safeSum } from '../../stdx/size.js';
 import type { Steps } from '../../stdx/steps.js';

@@ -1,7 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import type { ClientRequest, ClientResult } from '../../core/operations.js';
 import type { Clock, Timer } from '../../env/clock.js';
-import type { LatencyMeter } from '../../env/latency-meter.js';
+import type { LatencyMeter } from '../../measures/latency-meter.js';
 import { assert } from '../../stdx/assert.js';
 import { FifoQueue } from '../../stdx/fifo-queue.js';
 

@@ -1,7 +1,6 @@
 import { expected } from '../../core/errors.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
-import { PACE } from '../../core/pace-limits.js';
 import { SLOT_COUNT } from '../../core/ring/token.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
 import { DATA_KEYS, decodeDataKey } from '../../core/version/data-key.js';
@@ -9,7 +8,8 @@ import type { NodeEnv } from '../../env/env.js';
 import { pause } from '../../env/pause.js';
 import { UNOWNED_GROUP } from '../../env/storage.js';
 import type { TaskGroup } from '../../env/task-group.js';
-import { UpkeepPacer } from '../../env/upkeep-pacer.js';
+import { PACE } from '../../pacing/pace-limits.js';
+import { UpkeepPacer } from '../../pacing/upkeep-pacer.js';
 import {
   announceRemoval,
   dataBound,

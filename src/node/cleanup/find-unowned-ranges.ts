@@ -4,7 +4,7 @@ import { rangesOfOwner, type RangeView } from '../../core/rebalance/owner-ranges
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { RING_SIZE, SLOT_SIZE, type Token } from '../../core/ring/token.js';
 import { tokenOfData } from '../../core/version/data-key.js';
-import type { Pacer } from '../../env/pacer.js';
+import type { Pacer } from '../../pacing/pacer.js';
 import { dataBound, takeEntries, type BackgroundStore } from '../../store/api/access.js';
 
 /** Disk lookups per throttled step. */

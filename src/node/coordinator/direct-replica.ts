@@ -20,7 +20,7 @@ import { expiredFormerly } from '../../core/version/expiry.js';
 import { digestOf } from '../../core/version/record-codec.js';
 import { expiryOf, expiryOfPut } from '../../core/version/time-to-live.js';
 import type { Version } from '../../core/version/version.js';
-import type { PauseWatch } from '../../env/pause-watch.js';
+import type { PauseWatch } from '../../measures/pause-watch.js';
 import { memoize } from '../../stdx/memoize.js';
 import { verifyReply } from './read.js';
 import type { WriteClientRequest } from './write-task.js';

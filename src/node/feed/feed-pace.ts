@@ -1,6 +1,6 @@
 import { FEED_LIMITS } from '../../core/feed/feed-limits.js';
-import { BUDGET, PACE } from '../../core/pace-limits.js';
-import { inTurn, type TurnRequest } from '../../env/work-scheduler.js';
+import { BUDGET, PACE } from '../../pacing/pace-limits.js';
+import { inTurn, type TurnRequest } from '../../pacing/work-scheduler.js';
 import { Semaphore } from '../../stdx/semaphore.js';
 import type { ContextParts } from '../services.js';
 

@@ -7,8 +7,8 @@ import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js'
 import { tokenOf } from '../../core/ring/token.js';
 import { cursorAfter, decodeCursor } from '../../core/scan/scan-cursor.js';
 import { SCAN_LIMITS } from '../../core/scan/scan-limits.js';
-import { nextTurn } from '../../env/incremental.js';
 import { within } from '../../env/within.js';
+import { nextTurn } from '../../pacing/incremental.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { Deferred } from '../../stdx/deferred.js';
 import { joinedView } from '../joined-view.js';

@@ -9,7 +9,7 @@ import type { UncountedNode } from '../../core/hot/hot-views.js';
 import { HOT_COUNTS_SINCE } from '../../core/messages.js';
 import type { Member, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
-import { startedInBatches } from '../../env/incremental.js';
+import { startedInBatches } from '../../pacing/incremental.js';
 import { helloOf } from '../reports/admin-forwarder.js';
 import type { ContextParts, LivenessService } from '../services.js';
 import type { HotHistory } from './hot-history.js';

@@ -10,7 +10,7 @@ import {
   type SlowView,
 } from '../../core/views/slow-views.js';
 import type { NodeEnv } from '../../env/env.js';
-import { SlowLog, type SlowLogParts } from '../../env/slow-log.js';
+import { SlowLog, type SlowLogParts } from '../../measures/slow-log.js';
 import type { KvNode } from '../node.js';
 
 /** The slow requests of a node's own ports, and those of the routers that report to it. */

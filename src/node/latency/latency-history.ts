@@ -17,7 +17,7 @@ import {
   type ReplyTotals,
   type Stall,
   type SumName,
-} from '../../env/latency-meter.js';
+} from '../../measures/latency-meter.js';
 import { medianOf } from '../../stdx/median.js';
 import { memoize } from '../../stdx/memoize.js';
 import { RingBuffer } from '../../stdx/ring-buffer.js';

@@ -4,8 +4,8 @@ import {
   type LatencyWindow,
   type MeasuredWindow,
 } from '../../core/latency/latency-views.js';
-import { AT, type SumName } from '../../env/latency-meter.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
+import { AT, type SumName } from '../../measures/latency-meter.js';
 import type { ContextParts } from '../services.js';
 import { LatencyHistory, type HistoryParts } from './latency-history.js';
 import { CHECK_MS, SlownessWatch } from './slowness.js';

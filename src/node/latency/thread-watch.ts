@@ -1,9 +1,9 @@
 import type { StallCause } from '../../core/latency/latency-views.js';
 import type { Clock } from '../../env/clock.js';
-import { AT, type LatencyMeter, type Stall } from '../../env/latency-meter.js';
 import type { Observer } from '../../env/metrics.js';
 import type { ThreadProbe } from '../../env/thread-probe.js';
-import type { Measures, SampleFollower, ThreadSampler } from '../../env/thread-sampler.js';
+import { AT, type LatencyMeter, type Stall } from '../../measures/latency-meter.js';
+import type { Measures, SampleFollower, ThreadSampler } from '../../measures/thread-sampler.js';
 
 /**
  * Wake-ups are costly, so samples are rare, and out of step with a quota's 100 ms. After a stall they

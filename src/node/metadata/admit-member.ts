@@ -8,7 +8,7 @@ import { checkDescriptor } from '../../core/metadata/member-rules.js';
 import { holderOf } from '../../core/rebalance/in-place.js';
 import { afterStaged } from '../../core/rebalance/later-changes.js';
 import { duringPlanOf } from '../../core/rebalance/plan-entries.js';
-import { inForeground } from '../../env/incremental.js';
+import { inForeground } from '../../pacing/incremental.js';
 import type { ContextParts } from '../services.js';
 import type { ChangeDriver, Decide } from './change-driver.js';
 import type { NameClaims } from './name-claims.js';

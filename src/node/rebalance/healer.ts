@@ -3,7 +3,7 @@ import { ringMembers } from '../../core/metadata/replication.js';
 import type { HealingView } from '../../core/rebalance/healing-view.js';
 import { healingPlan } from '../../core/rebalance/topology-plan.js';
 import { isRefusal } from '../../core/views/link-failures.js';
-import { inBackground } from '../../env/incremental.js';
+import { inBackground } from '../../pacing/incremental.js';
 import { reportsIn, type ClusterReports } from '../reports/cluster-reports.js';
 import type { ContextParts } from '../services.js';
 import { driverOf } from './driver-choice.js';

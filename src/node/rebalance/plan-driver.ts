@@ -9,7 +9,7 @@ import { movingRanges } from '../../core/rebalance/owner-ranges.js';
 import type { PlanReport } from '../../core/rebalance/plan-views.js';
 import type { TopologyPlan } from '../../core/rebalance/topology-plan.js';
 import type { NodeReport } from '../../core/views/node-views.js';
-import { inBackground } from '../../env/incremental.js';
+import { inBackground } from '../../pacing/incremental.js';
 import { listAt } from '../../stdx/maps.js';
 import { each, type Steps } from '../../stdx/steps.js';
 import { namesText } from '../../stdx/wording.js';

@@ -6,7 +6,7 @@ import { streamRateOf } from '../../core/rebalance/plan-entries.js';
 import { planProgress } from '../../core/rebalance/plan-progress.js';
 import type { PlanProgress, PlanReport } from '../../core/rebalance/plan-views.js';
 import type { TopologyPlan } from '../../core/rebalance/topology-plan.js';
-import { inBackground } from '../../env/incremental.js';
+import { inBackground } from '../../pacing/incremental.js';
 import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';
 import { safeSum } from '../../stdx/size.js';
 import { allSteps } from '../../stdx/steps.js';

@@ -26,7 +26,7 @@ import type {
 import type { Requester } from '../../core/security/requester.js';
 import type { NodeReport } from '../../core/views/node-views.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
-import { inBackground, nextTurn } from '../../env/incremental.js';
+import { inBackground, nextTurn } from '../../pacing/incremental.js';
 import { allSteps, type Steps } from '../../stdx/steps.js';
 import { joinedView } from '../joined-view.js';
 import type { RecoveryRequest } from '../metadata/log-recovery.js';

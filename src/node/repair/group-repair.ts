@@ -12,10 +12,10 @@ import { forgottenAgeMs, GRACE_CHANGE_MS } from '../../core/repair/forgotten-age
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { RepairRequestBody, RepairReply } from '../../core/repair/repair-messages.js';
 import type { HlcService } from '../../core/version/hlc.js';
-import type { PacerEnv } from '../../env/pacer.js';
-import type { Pacer } from '../../env/pacer.js';
 import { pause } from '../../env/pause.js';
 import type { Random } from '../../env/random.js';
+import type { PacerEnv } from '../../pacing/pacer.js';
+import type { Pacer } from '../../pacing/pacer.js';
 import { getOrAdd } from '../../stdx/maps.js';
 import type { PurgeWatermarks } from '../../store/api/access.js';
 import type { HandoverScope, StateHandover } from '../serial/state-handover.js';

@@ -1,11 +1,11 @@
 import { KvError } from '../../core/errors.js';
-import { PACE } from '../../core/pace-limits.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { ValuedRun } from '../../core/repair/slot-map.js';
 import { slotOf } from '../../core/ring/token.js';
 import { tokenOfData } from '../../core/version/data-key.js';
-import type { PacerEnv } from '../../env/pacer.js';
-import { UpkeepPacer } from '../../env/upkeep-pacer.js';
+import { PACE } from '../../pacing/pace-limits.js';
+import type { PacerEnv } from '../../pacing/pacer.js';
+import { UpkeepPacer } from '../../pacing/upkeep-pacer.js';
 import { assert } from '../../stdx/assert.js';
 import {
   dataOfSlots,

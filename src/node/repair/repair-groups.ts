@@ -8,7 +8,7 @@ import {
 import { isMovingToken, type OwnerMap, type Owners } from '../../core/rebalance/owners.js';
 import { RingPieces, type RingPiece } from '../../core/ring/ring-pieces.js';
 import { RING_SIZE, SLOT_SIZE } from '../../core/ring/token.js';
-import { mapped } from '../../env/incremental.js';
+import { mapped } from '../../pacing/incremental.js';
 import { utf8Encode } from '../../stdx/bytes.js';
 import { getOrAdd } from '../../stdx/maps.js';
 import { murmur3_x86_32 } from '../../stdx/murmur3.js';

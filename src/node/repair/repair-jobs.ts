@@ -1,8 +1,8 @@
 import { KvError } from '../../core/errors.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { RepairJobView, RepairPlanView, RepairScope } from '../../core/repair/repair-views.js';
-import { inBackground } from '../../env/incremental.js';
 import type { Random } from '../../env/random.js';
+import { inBackground } from '../../pacing/incremental.js';
 import { joinedView } from '../joined-view.js';
 import { NOTHING_DONE } from './range-result.js';
 import { cursorAt } from './repair-cursor.js';

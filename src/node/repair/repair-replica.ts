@@ -2,7 +2,6 @@ import { KvError } from '../../core/errors.js';
 import { emptyLeaves, xorAt } from '../../core/hash-tree/leaf-hashes.js';
 import { leavesIn, splitRuns, type LeafRun } from '../../core/hash-tree/leaf-runs.js';
 import { memberOf } from '../../core/metadata/member-of.js';
-import { BUDGET, PACE } from '../../core/pace-limits.js';
 import { isMovingToken } from '../../core/rebalance/owners.js';
 import { forgottenAgeMs } from '../../core/repair/forgotten-age.js';
 import type {
@@ -27,7 +26,8 @@ import {
 import type { HlcService } from '../../core/version/hlc.js';
 import { isSetRecord } from '../../core/version/record-codec.js';
 import { compareVersions, type Version } from '../../core/version/version.js';
-import { inTurn, type TurnRequest } from '../../env/work-scheduler.js';
+import { BUDGET, PACE } from '../../pacing/pace-limits.js';
+import { inTurn, type TurnRequest } from '../../pacing/work-scheduler.js';
 import { assert } from '../../stdx/assert.js';
 import {
   checkCopy,

@@ -2,8 +2,8 @@ import { LIMITS } from '../../core/limits.js';
 import type { DataReply } from '../../core/messages.js';
 import type { Member, NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { Clock } from '../../env/clock.js';
-import type { LatencyMeter } from '../../env/latency-meter.js';
-import { WaitLog } from '../../env/wait-log.js';
+import type { LatencyMeter } from '../../measures/latency-meter.js';
+import { WaitLog } from '../../measures/wait-log.js';
 import type { MetadataService } from '../services.js';
 import { HedgeDelay, REPLY_WEIGHT, ReplicaReplyTimes } from './reply-times.js';
 

@@ -22,7 +22,7 @@ import type {
 import { decodeDataKey, encodeDataKey, tokenOfData } from '../../core/version/data-key.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
 import { pause } from '../../env/pause.js';
-import { inTurn, type WorkScheduler } from '../../env/work-scheduler.js';
+import { inTurn, type WorkScheduler } from '../../pacing/work-scheduler.js';
 import { Semaphore } from '../../stdx/semaphore.js';
 import { dataBound } from '../../store/api/access.js';
 import { RequestValidator, type RequestValidatorParts } from '../coordinator/request-validation.js';

@@ -7,7 +7,7 @@ import { SCAN_LIMITS } from '../../core/scan/scan-limits.js';
 import type { PagedCopy, PageReply, PageRequestBody } from '../../core/scan/scan-messages.js';
 import { tokenOfData } from '../../core/version/data-key.js';
 import type { Clock } from '../../env/clock.js';
-import { inForeground } from '../../env/incremental.js';
+import { inForeground } from '../../pacing/incremental.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { compareBytes } from '../../stdx/bytes.js';
 import type { Steps } from '../../stdx/steps.js';

@@ -17,9 +17,9 @@ import type {
   TlsCheck,
 } from '../../core/security/security-views.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
-import { startedInBatches } from '../../env/incremental.js';
 import { pause } from '../../env/pause.js';
 import type { NodeTls } from '../../env/tls.js';
+import { startedInBatches } from '../../pacing/incremental.js';
 import { joinedView } from '../joined-view.js';
 import { clusterWallMs } from '../metadata/cluster-time.js';
 import { refuseUnreadable } from '../metadata/older-members.js';

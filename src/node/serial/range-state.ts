@@ -1,5 +1,4 @@
 import { KvError } from '../../core/errors.js';
-import { BUDGET, PACE } from '../../core/pace-limits.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import { slotOf } from '../../core/ring/token.js';
 import { isAbove } from '../../core/serial/paxos-rules.js';
@@ -18,7 +17,8 @@ import {
   type PartitionAddress,
   type StateKey,
 } from '../../core/serial/state-format.js';
-import { inTurn } from '../../env/work-scheduler.js';
+import { BUDGET, PACE } from '../../pacing/pace-limits.js';
+import { inTurn } from '../../pacing/work-scheduler.js';
 import { compareBytes } from '../../stdx/bytes.js';
 import type { ContextParts } from '../services.js';
 import type { Acceptor } from './acceptor.js';

@@ -1,5 +1,4 @@
 import { expected, KvError } from '../../core/errors.js';
-import { PACE } from '../../core/pace-limits.js';
 import type { KeyValue } from '../../core/serial/serial-messages.js';
 import {
   decodeHead,
@@ -8,14 +7,15 @@ import {
   STATE_KIND,
   type StateKey,
 } from '../../core/serial/state-format.js';
-import { Pacer } from '../../env/pacer.js';
-import { UpkeepPacer } from '../../env/upkeep-pacer.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import type { ContextParts } from '../services.js';
 import { RECEIPT_KEYS, ReceiptSweep, type ReceiptSweepParts } from './receipt-sweep.js';
 import type { SerialCoordinator } from './serial-coordinator.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
 import type { KeyRange } from '../../env/storage.js';
+import { PACE } from '../../pacing/pace-limits.js';
+import { Pacer } from '../../pacing/pacer.js';
+import { UpkeepPacer } from '../../pacing/upkeep-pacer.js';
 
 export interface UpkeepParts
   extends ContextParts<'clock' | 'background' | 'random' | 'log' | 'tasks'>, ReceiptSweepParts {

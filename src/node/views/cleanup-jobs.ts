@@ -4,7 +4,7 @@ import type { JobView } from '../../core/views/job-views.js';
 import type { CleanupsView } from '../../core/views/storage-views.js';
 import type { Clock } from '../../env/clock.js';
 import type { TaskGroup } from '../../env/task-group.js';
-import type { WorkScheduler } from '../../env/work-scheduler.js';
+import type { WorkScheduler } from '../../pacing/work-scheduler.js';
 import { TimeLeft } from '../../stdx/time-left.js';
 import { cleanupJob, type CleanupFigures } from '../../wording/cleanup-job.js';
 import type { CleanupProgress, CleanupWork } from '../cleanup/cleanup-progress.js';

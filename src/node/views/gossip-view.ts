@@ -9,7 +9,7 @@ import {
 import { livenessIn } from '../../core/views/node-views.js';
 import { livenessAt, packLiveness } from '../../core/views/packed-liveness.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
-import { mapped } from '../../env/incremental.js';
+import { mapped } from '../../pacing/incremental.js';
 import { byteText } from '../../stdx/byte-text.js';
 import type { Steps } from '../../stdx/steps.js';
 import {

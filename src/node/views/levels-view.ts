@@ -6,7 +6,7 @@ import { forgottenMembers } from '../../core/rebalance/forgotten.js';
 import type { Token } from '../../core/ring/token.js';
 import type { LevelsView } from '../../core/views/level-views.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
-import { Incremental } from '../../env/incremental.js';
+import { Incremental } from '../../pacing/incremental.js';
 import { LruCache } from '../../stdx/lru-cache.js';
 import type { Steps } from '../../stdx/steps.js';
 import { findUnavailable } from '../routing/explain.js';

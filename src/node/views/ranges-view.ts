@@ -11,7 +11,7 @@ import type { Token } from '../../core/ring/token.js';
 import { centresOf } from '../../core/views/locations.js';
 import type { RangesView } from '../../core/views/status-views.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
-import { Incremental } from '../../env/incremental.js';
+import { Incremental } from '../../pacing/incremental.js';
 import type { Steps } from '../../stdx/steps.js';
 import {
   isServing,

@@ -7,7 +7,7 @@ import { RING_SIZE } from '../../core/ring/token.js';
 import type { RingView } from '../../core/views/ring-views.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import type { Clock } from '../../env/clock.js';
-import { Incremental, inForeground } from '../../env/incremental.js';
+import { Incremental, inForeground } from '../../pacing/incremental.js';
 import type { Steps } from '../../stdx/steps.js';
 import { movesOf } from '../rebalance/plan-preview.js';
 

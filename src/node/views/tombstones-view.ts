@@ -2,7 +2,6 @@ import { leavesIn } from '../../core/hash-tree/leaf-runs.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { userNamespaces } from '../../core/metadata/restart-lease.js';
-import { PACE } from '../../core/pace-limits.js';
 import { forgottenAgeMs } from '../../core/repair/forgotten-age.js';
 import { SLOT_SIZE } from '../../core/ring/token.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
@@ -11,7 +10,8 @@ import type {
   NamespaceTombstones,
   TombstonesView,
 } from '../../core/views/storage-views.js';
-import { Pacer } from '../../env/pacer.js';
+import { PACE } from '../../pacing/pace-limits.js';
+import { Pacer } from '../../pacing/pacer.js';
 import {
   countTombstones,
   type BackgroundStore,

@@ -1,8 +1,8 @@
-import { WORK_CLASSES, type WorkClass } from '../../core/pace-limits.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { Metrics } from '../../env/metrics.js';
-import { WorkScheduler } from '../../env/work-scheduler.js';
-import type { ClientLoadMonitor } from '../admission/client-load-monitor.js';
+import type { ClientLoadMonitor } from '../../pacing/client-load-monitor.js';
+import { WORK_CLASSES, type WorkClass } from '../../pacing/pace-limits.js';
+import { WorkScheduler } from '../../pacing/work-scheduler.js';
 
 /** Adds the scheduler of background work to a node's environment, and registers its metrics. */
 export function withScheduler(env: NodeEnv, monitor: () => ClientLoadMonitor | undefined): NodeEnv {

@@ -8,11 +8,11 @@ import type {
   MetaReply,
   MetaRequest,
 } from '../../core/messages.js';
-import { BUDGET, PACE } from '../../core/pace-limits.js';
 import type { RepairReply, RepairRequest } from '../../core/repair/repair-messages.js';
 import type { DataCall, PeerAddress, PeerHandler } from '../../env/transport.js';
-import { UpkeepPacer } from '../../env/upkeep-pacer.js';
-import { inTurn } from '../../env/work-scheduler.js';
+import { BUDGET, PACE } from '../../pacing/pace-limits.js';
+import { UpkeepPacer } from '../../pacing/upkeep-pacer.js';
+import { inTurn } from '../../pacing/work-scheduler.js';
 import { formatAddress } from '../../stdx/address.js';
 import type { NoteReplica } from '../feed/note-replica.js';
 import type { PlanTracker } from '../rebalance/plan-tracker.js';

@@ -1,4 +1,4 @@
-import type { ClientLoadMonitor } from '../admission/client-load-monitor.js';
+import type { ClientLoadMonitor } from '../../pacing/client-load-monitor.js';
 import { FeedCoordinator } from '../feed/feed-coordinator.js';
 import { FeedPace } from '../feed/feed-pace.js';
 import { NoteReplica } from '../feed/note-replica.js';

@@ -1,7 +1,7 @@
 import type { ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
 import { DEFAULT_SETTINGS, type ClusterSettings } from '../../core/settings.js';
+import type { ClientLoadMonitor } from '../../pacing/client-load-monitor.js';
 import { assert } from '../../stdx/assert.js';
-import type { ClientLoadMonitor } from '../admission/client-load-monitor.js';
 import type { BackupService } from '../backup/backup-service.js';
 import type { HintService } from '../hints/hint-service.js';
 import type { PeerAdmission } from '../identity/peer-admission.js';

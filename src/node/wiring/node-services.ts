@@ -1,11 +1,11 @@
 import type { ClientLoad } from '../../core/repair/repair-messages.js';
+import { clientDelays, ClientLoadMonitor } from '../../pacing/client-load-monitor.js';
 import type { AdminService } from '../admin/admin-service.js';
 import { HealthMetrics } from '../admin/health-metrics.js';
 import { ClusterLatency } from '../latency/cluster-latency.js';
 import { Recovery } from '../repair/recovery.js';
 import { RepairTimes } from '../repair/repair-times.js';
 import { AdmittedReplica } from '../admission/admitted-replica.js';
-import { clientDelays, ClientLoadMonitor } from '../admission/client-load-monitor.js';
 import type { BackupService } from '../backup/backup-service.js';
 import { AdminForwarder } from '../reports/admin-forwarder.js';
 import { reportReply } from '../reports/brief-report.js';

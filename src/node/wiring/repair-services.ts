@@ -1,6 +1,6 @@
-import { PACE } from '../../core/pace-limits.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
-import { UpkeepPacer } from '../../env/upkeep-pacer.js';
+import { PACE } from '../../pacing/pace-limits.js';
+import { UpkeepPacer } from '../../pacing/upkeep-pacer.js';
 import { DirtySlotRepair } from '../repair/dirty-slot-repair.js';
 import { GroupRepairs } from '../repair/group-repair.js';
 import { HintWait } from '../repair/hint-wait.js';

@@ -1,5 +1,5 @@
 import { asKvError, KvError } from '../../core/errors.js';
-import { mapped } from '../../env/incremental.js';
+import { mapped } from '../../pacing/incremental.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { formatSize } from '../../stdx/size.js';
 import { allSteps } from '../../stdx/steps.js';

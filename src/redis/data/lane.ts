@@ -1,6 +1,6 @@
 import type { Clock } from '../../env/clock.js';
 import { WindowPlace, type OperationWindow, type Sendable } from '../../env/operation-window.js';
-import type { PauseWatch } from '../../env/pause-watch.js';
+import type { PauseWatch } from '../../measures/pause-watch.js';
 import { assert } from '../../stdx/assert.js';
 import { FifoQueue } from '../../stdx/fifo-queue.js';
 

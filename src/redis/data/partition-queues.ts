@@ -1,8 +1,8 @@
 import { partitionOf } from '../../core/ring/token.js';
 import type { Clock } from '../../env/clock.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
-import type { PauseWatch } from '../../env/pause-watch.js';
 import type { Random } from '../../env/random.js';
+import type { PauseWatch } from '../../measures/pause-watch.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { ChurnMap } from '../../stdx/churn-map.js';
 import type { Job } from './job.js';

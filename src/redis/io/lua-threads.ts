@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
 import type { Worker } from 'node:worker_threads';
 import type { Timer } from '../../env/clock.js';
-import type { LatencyMeter } from '../../env/latency-meter.js';
 import { startThread } from '../../host/start-thread.js';
+import type { LatencyMeter } from '../../measures/latency-meter.js';
 import { ChurnMap } from '../../stdx/churn-map.js';
 import { SCRIPT_LIMITS } from '../scripts/script-limits.js';
 import type { ScriptJob, ScriptOutcome, ScriptRunner } from '../scripts/script-runner.js';

@@ -1,6 +1,6 @@
 import type { Clock } from '../../env/clock.js';
 import type { Random } from '../../env/random.js';
-import type { SlowLog } from '../../env/slow-log.js';
+import type { SlowLog } from '../../measures/slow-log.js';
 import type { LruCache } from '../../stdx/lru-cache.js';
 import type { Client } from '../client.js';
 import type { KeyCounts } from './key-counts.js';

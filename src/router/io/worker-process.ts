@@ -3,7 +3,7 @@ import type { Registry } from 'prom-client';
 import { asKvError, type ErrorCode } from '../../core/errors.js';
 import type { RouterReport } from '../../core/views/router-views.js';
 import type { LogFields } from '../../env/log.js';
-import type { SlowChange } from '../../env/slow-log.js';
+import type { SlowChange } from '../../measures/slow-log.js';
 import { processLog } from '../../server/process/process-log.js';
 import type { LogLevel } from '../../server/settings/setting-values.js';
 import { unreachable } from '../../stdx/unreachable.js';

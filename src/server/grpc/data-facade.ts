@@ -3,7 +3,7 @@ import type { ChangesRequest, ChangesResult, FeedReader } from '../../core/feed/
 import type { ClientRequest, ClientResult } from '../../core/operations.js';
 import type { ScanRequest, ScanResult } from '../../core/scan/scan-messages.js';
 import type { Caller } from '../../core/security/caller.js';
-import type { SlowLog } from '../../env/slow-log.js';
+import type { SlowLog } from '../../measures/slow-log.js';
 
 /** The caller and its remaining timeout. */
 export interface CallContext {

@@ -1,6 +1,6 @@
 import type { AdmittedCaller } from '../../core/security/requester.js';
 import type { Clock } from '../../env/clock.js';
-import type { LatencyMeter } from '../../env/latency-meter.js';
+import type { LatencyMeter } from '../../measures/latency-meter.js';
 import type { AccessGate } from './access-gate.js';
 import type { CallObserver } from './call-observer.js';
 import type { DataFacade } from './data-facade.js';

@@ -1,7 +1,7 @@
 import type { ServerDuplexStream } from '@grpc/grpc-js';
 import { LIMITS } from '../../core/limits.js';
 import type { Clock } from '../../env/clock.js';
-import { Backlog } from '../../env/pause-watch.js';
+import { Backlog } from '../../measures/pause-watch.js';
 import { FrameChannel, http2StreamOf } from '../../rpc/frame-channel.js';
 import { FrameDelay } from '../../rpc/frame-delay.js';
 import { FrameSender, type FrameFormat } from '../../rpc/frame-sender.js';

@@ -1,6 +1,6 @@
 import { createHistogram, type Histogram } from 'node:perf_hooks';
 import { collectDefaultMetrics, Gauge, type Registry } from 'prom-client';
-import type { ThreadSampler } from '../../env/thread-sampler.js';
+import type { ThreadSampler } from '../../measures/thread-sampler.js';
 
 const NEVER_MS = 2 ** 31 - 1;
 /** What prom-client's metrics show for a loop without any delay. */

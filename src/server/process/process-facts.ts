@@ -1,7 +1,7 @@
 import { createHistogram, performance } from 'node:perf_hooks';
 import { getHeapStatistics } from 'node:v8';
 import type { ProcessFacts } from '../../env/process-facts.js';
-import type { ThreadSampler } from '../../env/thread-sampler.js';
+import type { ThreadSampler } from '../../measures/thread-sampler.js';
 
 const WINDOW_MS = 60_000;
 const NANOSECONDS_PER_MS = 1e6;

@@ -1,8 +1,8 @@
 import { constants } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { createServer, type Server } from 'node:tls';
-import { Backlog, type PauseWatch } from '../../env/pause-watch.js';
 import { hasRoomForConnection } from '../../host/descriptors.js';
+import { Backlog, type PauseWatch } from '../../measures/pause-watch.js';
 import { trustAnchors } from '../../rpc/trust-anchors.js';
 import { inboundOf, remoteOf, type Inbound } from './tls-inbound.js';
 

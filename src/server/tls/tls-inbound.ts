@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
-import type { Backlog } from '../../env/pause-watch.js';
 import { authorityOf } from '../../host/security/certificate-chain.js';
+import type { Backlog } from '../../measures/pause-watch.js';
 import {
   certificateError,
   holderOf,

@@ -1,7 +1,7 @@
 import { RING_SIZE, SLOT_SIZE } from '../../core/ring/token.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import type { Clock } from '../../env/clock.js';
-import type { Pacer } from '../../env/pacer.js';
+import type { Pacer } from '../../pacing/pacer.js';
 import type { StoreEngine } from '../store.js';
 import { partsOfTables } from '../upkeep/compaction.js';
 

@@ -3,7 +3,6 @@ import type { SlotRun } from '../../core/repair/slot-map.js';
 import { decodeStateKey, STATE_KIND, stateOfSlots } from '../../core/serial/state-format.js';
 import { tokenOfData } from '../../core/version/data-key.js';
 import type { Clock } from '../../env/clock.js';
-import type { Pacer } from '../../env/pacer.js';
 import {
   UNOWNED_GROUP,
   type HeadEntry,
@@ -12,6 +11,7 @@ import {
   type RemovedRanges,
   type SeenEntry,
 } from '../../env/storage.js';
+import type { Pacer } from '../../pacing/pacer.js';
 import { compareBytes } from '../../stdx/bytes.js';
 import {
   backgroundDeadline,

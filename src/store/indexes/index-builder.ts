@@ -1,8 +1,8 @@
 import { STORE_LIMITS } from '../../core/store-limits.js';
 import { DATA_KEYS, decodeDataKey } from '../../core/version/data-key.js';
 import type { Clock } from '../../env/clock.js';
-import type { Pacer } from '../../env/pacer.js';
 import type { HeadEntry } from '../../env/storage.js';
+import type { Pacer } from '../../pacing/pacer.js';
 import {
   checkServed,
   keyAfter,

@@ -1,5 +1,5 @@
-import type { Pacer } from '../../env/pacer.js';
 import type { LogFolder, Storage } from '../../env/storage.js';
+import type { Pacer } from '../../pacing/pacer.js';
 import { cacheHash } from '../../stdx/byte-cache.js';
 import { copyBytes } from '../../stdx/bytes.js';
 import type { SpareBuffer } from '../../stdx/spare-buffer.js';

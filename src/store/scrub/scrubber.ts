@@ -1,5 +1,4 @@
 import { expected, KvError } from '../../core/errors.js';
-import { PACE, type Pace } from '../../core/pace-limits.js';
 import { RING_SIZE } from '../../core/ring/token.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
 import {
@@ -13,11 +12,12 @@ import type { NodeReport } from '../../core/views/node-views.js';
 import type { ScrubView } from '../../core/views/storage-views.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
-import { Pacer } from '../../env/pacer.js';
 import { pause } from '../../env/pause.js';
 import type { Disk, LogUpkeep } from '../../env/storage.js';
 import { StoreDamage } from '../../env/store-damage.js';
 import { TaskGroup } from '../../env/task-group.js';
+import { PACE, type Pace } from '../../pacing/pace-limits.js';
+import { Pacer } from '../../pacing/pacer.js';
 import { toHex } from '../../stdx/bytes.js';
 import { midSentence } from '../../stdx/wording.js';
 import { readCopy, writeSystemKeys, type BackgroundStore } from '../background-store.js';

@@ -1,6 +1,6 @@
 import { compareStamps, type Stamp } from '../../core/version/version.js';
-import type { Pacer } from '../../env/pacer.js';
 import type { StorageEntry } from '../../env/storage.js';
+import type { Pacer } from '../../pacing/pacer.js';
 import type { BackgroundStore } from '../background-store.js';
 import { readStampValue } from '../indexes/index-keys.js';
 import { pageOf, walk, type Walk } from '../walk.js';

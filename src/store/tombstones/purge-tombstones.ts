@@ -1,7 +1,7 @@
 import type { RecordHead } from '../../core/version/record.js';
 import type { Clock } from '../../env/clock.js';
-import type { Pacer } from '../../env/pacer.js';
 import type { KeyRange, StorageEntry } from '../../env/storage.js';
+import type { Pacer } from '../../pacing/pacer.js';
 import { compareBytes } from '../../stdx/bytes.js';
 import {
   backgroundDeadline,

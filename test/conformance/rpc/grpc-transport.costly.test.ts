@@ -1,7 +1,7 @@
-import { createMeasures } from '../../../src/env/thread-sampler.js';
 import type { Transport } from '../../../src/env/transport.js';
 import { SystemClock } from '../../../src/host/system-clock.js';
 import { nextTurn } from '../../../src/host/turn.js';
+import { createMeasures } from '../../../src/measures/thread-sampler.js';
 import { GrpcTransport } from '../../../src/node/io/grpc/grpc-transport.js';
 import { SystemRandom } from '../../../src/server/process/system-random.js';
 import { LogRecorder, MetricsRecorder } from '../../../src/sim/recorders.js';

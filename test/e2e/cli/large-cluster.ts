@@ -3,7 +3,7 @@ import type { StatusCluster } from '../../../bench/size/status-cluster.js';
 import { systemEnv } from '../../../src/client/grpc/system-env.js';
 import { KvError } from '../../../src/core/errors.js';
 import type { Member } from '../../../src/core/metadata/cluster-metadata.js';
-import { createMeasures } from '../../../src/env/thread-sampler.js';
+import { createMeasures } from '../../../src/measures/thread-sampler.js';
 import { adminFacade } from '../../../src/node/io/admin-facade.js';
 import { GrpcClientServer } from '../../../src/node/io/grpc/grpc-client-server.js';
 import { SlowRequests } from '../../../src/node/io/slow-requests.js';

@@ -10,8 +10,8 @@ import type {
 } from '../../../src/core/repair/repair-views.js';
 import type { AuditPage } from '../../../src/core/security/audit-views.js';
 import type { StorageView, TombstonesView } from '../../../src/core/views/storage-views.js';
-import { inForeground } from '../../../src/env/incremental.js';
 import { groupsInScope, planOf } from '../../../src/node/repair/repair-scope.js';
+import { inForeground } from '../../../src/pacing/incremental.js';
 import { fakeLatency } from '../../support/tui/fake-latency.js';
 
 const AT_MS = 1_800_000_000_000;

@@ -1,7 +1,7 @@
 import { it, vi } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import type { CallerAccess } from '../../../src/env/caller-access.js';
-import { PauseWatch } from '../../../src/env/pause-watch.js';
+import { PauseWatch } from '../../../src/measures/pause-watch.js';
 import { NodeLogins } from '../../../src/node/login/node-logins.js';
 import type * as Batches from '../../../src/redis/data/batch.js';
 import { writes, type Job } from '../../../src/redis/data/job.js';

@@ -5,8 +5,8 @@ import { OwnerMap } from '../../../src/core/rebalance/owners.js';
 import { Placement } from '../../../src/core/ring/placement.js';
 import { Ring } from '../../../src/core/ring/ring.js';
 import { slotOf } from '../../../src/core/ring/token.js';
-import { Pacer } from '../../../src/env/pacer.js';
 import { findUnownedRanges } from '../../../src/node/cleanup/find-unowned-ranges.js';
+import { Pacer } from '../../../src/pacing/pacer.js';
 import { ClearUnderTest } from '../../support/rebalance/clear-harness.js';
 import { keyToken, ringCase } from '../arbitrary-rings.js';
 

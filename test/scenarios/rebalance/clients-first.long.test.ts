@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { throttleOf } from '../../../src/cli/job/job-throttle.js';
-import { WorkScheduler } from '../../../src/env/work-scheduler.js';
-import { ClientLoadMonitor } from '../../../src/node/admission/client-load-monitor.js';
+import { ClientLoadMonitor } from '../../../src/pacing/client-load-monitor.js';
+import { WorkScheduler } from '../../../src/pacing/work-scheduler.js';
 import { WorkWatch } from '../../../src/sim/run/work-watch.js';
 import { idlePlanJob } from '../../../src/wording/job-progress.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';

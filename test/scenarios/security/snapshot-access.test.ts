@@ -2,7 +2,7 @@ import { beforeAll, describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import type { ClientResult } from '../../../src/core/operations.js';
 import { Caller } from '../../../src/core/security/caller.js';
-import { LatencyMeter } from '../../../src/env/latency-meter.js';
+import { LatencyMeter } from '../../../src/measures/latency-meter.js';
 import { NodeLogins, type LoginObserver } from '../../../src/node/login/node-logins.js';
 import { snapshotRequest } from '../../../src/redis/data/requests.js';
 import type { DataServiceEnv } from '../../../src/server/grpc/data-service-env.js';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { UpkeepPacer } from '../../../src/env/upkeep-pacer.js';
+import { UpkeepPacer } from '../../../src/pacing/upkeep-pacer.js';
 import { checkBacklogs } from '../../../src/sim/run/backlog-rule.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { BootedCluster, withLittleUpkeep } from '../../support/cluster/booted-cluster.js';

@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { WriteGate } from '../../../src/env/write-gate.js';
+import { WriteGate } from '../../../src/pacing/write-gate.js';
 import { createNamespace, NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
 import { BootedCluster, withLittleUpkeep } from '../../support/cluster/booted-cluster.js';
 import { inMethod } from '../../support/sim/find-violation.js';

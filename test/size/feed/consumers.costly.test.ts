@@ -6,11 +6,11 @@ import { clusterViewOf } from '../../../src/core/metadata/cluster-view.js';
 import { RING_SIZE, tokenOf } from '../../../src/core/ring/token.js';
 import { encodeDataKey } from '../../../src/core/version/data-key.js';
 import { makeRecord } from '../../../src/core/version/record-codec.js';
-import { LatencyMeter } from '../../../src/env/latency-meter.js';
 import { pause } from '../../../src/env/pause.js';
 import type { BatchOperation, Storage } from '../../../src/env/storage.js';
 import { TaskGroup } from '../../../src/env/task-group.js';
 import { eachTurn } from '../../../src/host/turn.js';
+import { LatencyMeter } from '../../../src/measures/latency-meter.js';
 import { FeedPace } from '../../../src/node/feed/feed-pace.js';
 import {
   NoteReplica,

@@ -7,7 +7,7 @@ import { servingView } from '../../../src/core/metadata/cluster-view.js';
 import { Placement } from '../../../src/core/ring/placement.js';
 import { Ring } from '../../../src/core/ring/ring.js';
 import type { Clock } from '../../../src/env/clock.js';
-import { inForeground } from '../../../src/env/incremental.js';
+import { inForeground } from '../../../src/pacing/incremental.js';
 import { allSteps } from '../../../src/stdx/steps.js';
 import { STILL_CLOCK } from '../../support/ring/still-clock.js';
 

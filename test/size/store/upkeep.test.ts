@@ -1,7 +1,7 @@
 import { beforeEach, expect, it } from 'vitest';
 import { SLOT_COUNT } from '../../../src/core/ring/token.js';
-import { LatencyMeter } from '../../../src/env/latency-meter.js';
-import { Pacer } from '../../../src/env/pacer.js';
+import { LatencyMeter } from '../../../src/measures/latency-meter.js';
+import { Pacer } from '../../../src/pacing/pacer.js';
 import { MemoryDisk } from '../../../src/sim/memory-disk.js';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';
 import { removeData } from '../../../src/store/clear/remove-data.js';

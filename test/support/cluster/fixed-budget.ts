@@ -1,6 +1,6 @@
 import type { Clock } from '../../../src/env/clock.js';
-import { LatencyMeter } from '../../../src/env/latency-meter.js';
-import { WorkScheduler } from '../../../src/env/work-scheduler.js';
+import { LatencyMeter } from '../../../src/measures/latency-meter.js';
+import { WorkScheduler } from '../../../src/pacing/work-scheduler.js';
 
 /** A scheduler whose steps take no CPU, and that has the lowest budget while there are clients. */
 export function lowestBudget(clock: Clock, hasClients: () => boolean): WorkScheduler {

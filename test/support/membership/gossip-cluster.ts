@@ -8,9 +8,9 @@ import type {
 import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
 import type { EventView } from '../../../src/core/views/event-views.js';
 import type { LivenessState } from '../../../src/core/views/node-views.js';
-import { createMeasures } from '../../../src/env/thread-sampler.js';
 import type { Transport } from '../../../src/env/transport.js';
 import { eachTurn } from '../../../src/host/turn.js';
+import { createMeasures } from '../../../src/measures/thread-sampler.js';
 import { formatAddresses } from '../../../src/node/membership/address-fact.js';
 import { FACT } from '../../../src/node/membership/fact-names.js';
 import type { PeerSeen } from '../../../src/node/membership/gossip-events.js';

@@ -3,9 +3,9 @@ import type { KvError } from '../../../src/core/errors.js';
 import type { SlotRun } from '../../../src/core/repair/slot-map.js';
 import { slotOf } from '../../../src/core/ring/token.js';
 import { DATA_KEYS, decodeDataKey } from '../../../src/core/version/data-key.js';
-import { Pacer } from '../../../src/env/pacer.js';
 import { clearRanges } from '../../../src/node/cleanup/unowned-range-cleaner.js';
 import { RepairTimes } from '../../../src/node/repair/repair-times.js';
+import { Pacer } from '../../../src/pacing/pacer.js';
 import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { keyAt, PlacedUnderTest, type PutShape } from '../store/placed-harness.js';
 

@@ -1,6 +1,6 @@
 import { Caller } from '../../../src/core/security/caller.js';
 import type { CallerAccess } from '../../../src/env/caller-access.js';
-import { createMeasures } from '../../../src/env/thread-sampler.js';
+import { createMeasures } from '../../../src/measures/thread-sampler.js';
 import { NodeLogins } from '../../../src/node/login/node-logins.js';
 import type { Connection } from '../../../src/redis/connection.js';
 import { RedisServer, type RedisServerParts } from '../../../src/redis/redis-server.js';

@@ -4,10 +4,10 @@ import type { ServedAdminCalls } from '../../../src/core/admin-calls.js';
 import { KvError } from '../../../src/core/errors.js';
 import type { DataReply, Hello, ReadRequest } from '../../../src/core/messages.js';
 import type { ClientRequest, ClientResult } from '../../../src/core/operations.js';
-import { createMeasures } from '../../../src/env/thread-sampler.js';
 import type { PeerAddress } from '../../../src/env/transport.js';
 import { PeerService } from '../../../src/generated/kv/peer/v1/peer.js';
 import { SystemClock } from '../../../src/host/system-clock.js';
+import { createMeasures } from '../../../src/measures/thread-sampler.js';
 import type { ClientFacade } from '../../../src/node/io/grpc/client-facade.js';
 import {
   GrpcClientServer,

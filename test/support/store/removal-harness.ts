@@ -1,8 +1,8 @@
 import type { SlotRun } from '../../../src/core/repair/slot-map.js';
 import { SLOT_COUNT, SLOT_SIZE } from '../../../src/core/ring/token.js';
 import { DATA_KEYS, namespaceOfData } from '../../../src/core/version/data-key.js';
-import { Pacer } from '../../../src/env/pacer.js';
 import { UNOWNED_GROUP, type Disk, type LogRemovals } from '../../../src/env/storage.js';
+import { Pacer } from '../../../src/pacing/pacer.js';
 import { followedLog } from '../../../src/sim/log-view.js';
 import { replacing } from '../../../src/sim/run/replacing.js';
 import { toHex } from '../../../src/stdx/bytes.js';

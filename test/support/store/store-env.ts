@@ -1,6 +1,6 @@
 import type { NodeEnv } from '../../../src/env/env.js';
-import { LatencyMeter } from '../../../src/env/latency-meter.js';
 import type { Disk, RecordDisk } from '../../../src/env/storage.js';
+import { LatencyMeter } from '../../../src/measures/latency-meter.js';
 import { LogRecorder, MetricsRecorder } from '../../../src/sim/recorders.js';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';
 import { LogDisk } from '../../../src/store/log/log-disk.js';

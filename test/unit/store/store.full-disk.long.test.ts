@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import type { LogFigures } from '../../../src/core/views/log-views.js';
-import { LatencyMeter } from '../../../src/env/latency-meter.js';
 import type { Disk } from '../../../src/env/storage.js';
 import { TaskGroup } from '../../../src/env/task-group.js';
 import { eachTurn } from '../../../src/host/turn.js';
+import { LatencyMeter } from '../../../src/measures/latency-meter.js';
 import { MemoryDisk } from '../../../src/sim/memory-disk.js';
 import { LogRecorder, MetricsRecorder } from '../../../src/sim/recorders.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';

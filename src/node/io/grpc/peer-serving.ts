@@ -11,7 +11,6 @@ import type {
 import type { RepairReply, RepairRequest } from '../../../core/repair/repair-messages.js';
 import { repairReplyBytes } from '../../../core/repair/repair-size.js';
 import type { Clock, Timer } from '../../../env/clock.js';
-import { staleInput } from '../../../env/pause-watch.js';
 import type { PeerHandler } from '../../../env/transport.js';
 import {
   PeerService,
@@ -20,6 +19,7 @@ import {
   type RepairRequest as RepairRequestMessage,
   type RepairResponse as RepairResponseMessage,
 } from '../../../generated/kv/peer/v1/peer.js';
+import { staleInput } from '../../../measures/pause-watch.js';
 import type { FrameFormat } from '../../../rpc/frame-sender.js';
 import { BadFrame } from '../../../rpc/wire/bad-frame.js';
 import { ChunkAssembly } from '../../../rpc/wire/chunk.js';

@@ -3,7 +3,7 @@ import type { Clock } from '../../../env/clock.js';
 import type { Logger } from '../../../env/log.js';
 import type { Metrics } from '../../../env/metrics.js';
 import type { Random } from '../../../env/random.js';
-import type { Measures } from '../../../env/thread-sampler.js';
+import type { Measures } from '../../../measures/thread-sampler.js';
 import { AccessGate } from '../../../server/grpc/access-gate.js';
 import type { DataFacade } from '../../../server/grpc/data-facade.js';
 import type { DataServiceEnv } from '../../../server/grpc/data-service-env.js';

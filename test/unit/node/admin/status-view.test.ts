@@ -5,10 +5,10 @@ import type {
   NodeId,
 } from '../../../../src/core/metadata/cluster-metadata.js';
 import type { StatusView } from '../../../../src/core/views/status-views.js';
-import { Incremental } from '../../../../src/env/incremental.js';
 import { rangesView } from '../../../../src/node/views/ranges-view.js';
 import { statusView } from '../../../../src/node/admin/status-view.js';
 import type { ViewContext } from '../../../../src/node/reports/view-context.js';
+import { Incremental } from '../../../../src/pacing/incremental.js';
 import { clusterOf, idOf, nodeOf } from '../../../support/metadata/states.js';
 import { fourNodes, ViewsUnderTest } from '../cleanup/views-under-test.js';
 

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { KvClient } from '../../../../src/client/client.js';
 import type { ClientConnection, Endpoint } from '../../../../src/client/transport.js';
 import { KvError } from '../../../../src/core/errors.js';
-import { LatencyMeter } from '../../../../src/env/latency-meter.js';
+import { LatencyMeter } from '../../../../src/measures/latency-meter.js';
 import { StarvationGate } from '../../../../src/node/admission/starvation-gate.js';
 import { SeededRandom } from '../../../../src/sim/seeded-random.js';
 import { overriding } from '../../../support/overriding.js';

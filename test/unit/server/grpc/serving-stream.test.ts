@@ -1,8 +1,8 @@
 import { Duplex } from 'node:stream';
 import { Metadata } from '@grpc/grpc-js';
 import { expect, it } from 'vitest';
-import { createMeasures } from '../../../../src/env/thread-sampler.js';
 import { SystemClock } from '../../../../src/host/system-clock.js';
+import { createMeasures } from '../../../../src/measures/thread-sampler.js';
 import { GrpcListener } from '../../../../src/server/grpc/grpc-listener.js';
 import {
   ServingStream,

@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { createMeasures } from '../../../../src/env/thread-sampler.js';
 import { SystemClock } from '../../../../src/host/system-clock.js';
+import { createMeasures } from '../../../../src/measures/thread-sampler.js';
 import { NodeProcessFacts } from '../../../../src/server/process/process-facts.js';
 
 it('the real event loop is sampled', async () => {

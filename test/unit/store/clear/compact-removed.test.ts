@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import type { SlotRun } from '../../../../src/core/repair/slot-map.js';
 import { SLOT_COUNT } from '../../../../src/core/ring/token.js';
-import { Pacer } from '../../../../src/env/pacer.js';
 import type { KeyBounds } from '../../../../src/env/storage.js';
+import { Pacer } from '../../../../src/pacing/pacer.js';
 import { replacing } from '../../../../src/sim/run/replacing.js';
 import { compactRemoved } from '../../../../src/store/clear/compact-removed.js';
 import { dataOfSlots } from '../../../../src/store/data-range.js';

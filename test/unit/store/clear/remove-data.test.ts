@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { SLOT_SIZE } from '../../../../src/core/ring/token.js';
-import { Pacer } from '../../../../src/env/pacer.js';
+import { Pacer } from '../../../../src/pacing/pacer.js';
 import { removeData } from '../../../../src/store/clear/remove-data.js';
 import { SHARD_FOLDER } from '../../../../src/store/format.js';
 import {

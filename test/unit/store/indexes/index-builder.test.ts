@@ -1,5 +1,5 @@
 import { beforeEach, expect, it } from 'vitest';
-import { Pacer } from '../../../../src/env/pacer.js';
+import { Pacer } from '../../../../src/pacing/pacer.js';
 import { SHARD_FOLDER } from '../../../../src/store/format.js';
 import { buildIndexes } from '../../../../src/store/indexes/index-builder.js';
 import { INDEXED_KEY } from '../../../../src/store/system-keys.js';

@@ -1,6 +1,6 @@
 import { assert, beforeEach, expect, it, vi } from 'vitest';
-import { LatencyMeter } from '../../../../src/env/latency-meter.js';
 import type { Disk, Storage } from '../../../../src/env/storage.js';
+import { LatencyMeter } from '../../../../src/measures/latency-meter.js';
 import { MemoryDisk } from '../../../../src/sim/memory-disk.js';
 import { SeededRandom } from '../../../../src/sim/seeded-random.js';
 import { Deferred } from '../../../../src/stdx/deferred.js';

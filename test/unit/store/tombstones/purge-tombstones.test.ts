@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { encodeDataKey } from '../../../../src/core/version/data-key.js';
-import { Pacer } from '../../../../src/env/pacer.js';
+import { Pacer } from '../../../../src/pacing/pacer.js';
 import type { BackgroundStore } from '../../../../src/store/background-store.js';
 import { SHARD_FOLDER } from '../../../../src/store/format.js';
 import { stampValue, tombstoneKey } from '../../../../src/store/indexes/index-keys.js';

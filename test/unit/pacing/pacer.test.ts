@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import type { Pace } from '../../../src/core/pace-limits.js';
-import { Pacer } from '../../../src/env/pacer.js';
 import { pause } from '../../../src/env/pause.js';
 import { eachTurn } from '../../../src/host/turn.js';
+import type { Pace } from '../../../src/pacing/pace-limits.js';
+import { Pacer } from '../../../src/pacing/pacer.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { SimProcess } from '../../../src/sim/sim-process.js';
 import { lowestBudget } from '../../support/cluster/fixed-budget.js';

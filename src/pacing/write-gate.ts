@@ -1,6 +1,6 @@
-import { BUDGET, type FedBacklog } from '../core/pace-limits.js';
 import type { RecordHead } from '../core/version/record.js';
-import type { Clock } from './clock.js';
+import type { Clock } from '../env/clock.js';
+import { BUDGET, type FedBacklog } from './pace-limits.js';
 
 /** What decides whether a record gives upkeep work. */
 export type RecordFate = Pick<RecordHead, 'tombstone' | 'expiresAtMs'>;

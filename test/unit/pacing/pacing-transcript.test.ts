@@ -1,14 +1,14 @@
 import { expect, it } from 'vitest';
-import { PACE, type BUDGET, type WorkClass } from '../../../src/core/pace-limits.js';
 import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
-import { LatencyMeter } from '../../../src/env/latency-meter.js';
-import { Pacer } from '../../../src/env/pacer.js';
 import { pause } from '../../../src/env/pause.js';
 import { TaskGroup } from '../../../src/env/task-group.js';
-import { UpkeepPacer } from '../../../src/env/upkeep-pacer.js';
-import { WorkScheduler } from '../../../src/env/work-scheduler.js';
 import { eachTurn } from '../../../src/host/turn.js';
-import { ClientLoadMonitor } from '../../../src/node/admission/client-load-monitor.js';
+import { LatencyMeter } from '../../../src/measures/latency-meter.js';
+import { ClientLoadMonitor } from '../../../src/pacing/client-load-monitor.js';
+import { PACE, type BUDGET, type WorkClass } from '../../../src/pacing/pace-limits.js';
+import { Pacer } from '../../../src/pacing/pacer.js';
+import { UpkeepPacer } from '../../../src/pacing/upkeep-pacer.js';
+import { WorkScheduler } from '../../../src/pacing/work-scheduler.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { SimProcess } from '../../../src/sim/sim-process.js';
 
@@ -183,7 +183,7 @@ next step, and the deletes that the node admitted.
 const percent = (share: number): string => (100 * share).toFixed(1);
 const lineOf = (cells: readonly string[]): string => cells.map((one) => one.padStart(10)).join('');
 
-// The pacing is frozen: see docs/internals/pacing.md before you accept a new transcript.
+// The pacing is frozen: see src/pacing/pacing.md before you accept a new transcript.
 it('gives background work the recorded shares of each second of a scripted load', async () => {
   const { change, runSecond, end } = startNode();
   const lines = [LEGEND, lineOf(TITLES)];

@@ -8,9 +8,9 @@ import {
   type StallCause,
   type WorkKind,
 } from '../core/latency/latency-views.js';
+import type { Clock } from '../env/clock.js';
 import { Rate } from '../stdx/rate.js';
 import { RingBuffer } from '../stdx/ring-buffer.js';
-import type { Clock } from './clock.js';
 
 const SUMS = [
   ...['hot', 'contended', 'large', 'largeBytes', 'syncBytes', 'hits', 'remoteReplies', 'remoteMs'],

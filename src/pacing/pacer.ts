@@ -1,6 +1,6 @@
-import type { Pace } from '../core/pace-limits.js';
-import type { NodeEnv } from './env.js';
-import { pause } from './pause.js';
+import type { NodeEnv } from '../env/env.js';
+import { pause } from '../env/pause.js';
+import type { Pace } from './pace-limits.js';
 import type { StepStart } from './work-scheduler.js';
 
 export type PacerEnv = Pick<NodeEnv, 'clock' | 'background'>;

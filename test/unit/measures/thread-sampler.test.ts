@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import type { Clock } from '../../../src/env/clock.js';
-import { createMeasures } from '../../../src/env/thread-sampler.js';
 import { eachTurn } from '../../../src/host/turn.js';
+import { createMeasures } from '../../../src/measures/thread-sampler.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { SimProcess } from '../../../src/sim/sim-process.js';
 import { overriding } from '../../support/overriding.js';

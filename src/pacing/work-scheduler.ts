@@ -1,10 +1,10 @@
-import { BUDGET, WORK, type WorkClass } from '../core/pace-limits.js';
 import type { ThrottledWork } from '../core/views/node-views.js';
+import type { Clock, Timer } from '../env/clock.js';
+import type { ProcessFacts } from '../env/process-facts.js';
+import type { LatencyMeter } from '../measures/latency-meter.js';
 import { getOrAdd } from '../stdx/maps.js';
 import { onAbort } from '../stdx/on-abort.js';
-import type { Clock, Timer } from './clock.js';
-import type { LatencyMeter } from './latency-meter.js';
-import type { ProcessFacts } from './process-facts.js';
+import { BUDGET, WORK, type WorkClass } from './pace-limits.js';
 import { Urgency } from './urgency.js';
 import { WriteGate } from './write-gate.js';
 

@@ -1,6 +1,6 @@
 import { KvError } from '../core/errors.js';
+import { BEAT_MS, type Clock } from '../env/clock.js';
 import { formatDuration } from '../stdx/duration.js';
-import { BEAT_MS, type Clock } from './clock.js';
 
 /** A longer time between two samples is a pause. */
 const PAUSE_MS = 2 * BEAT_MS;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { OperationStats } from '../../../src/env/operation-stats.js';
+import { OperationStats } from '../../../src/measures/operation-stats.js';
 
 /** Stats with a clock that the test controls. */
 class Subject {

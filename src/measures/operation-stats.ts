@@ -1,6 +1,6 @@
 import type { OperationView } from '../core/views/node-views.js';
+import type { Clock } from '../env/clock.js';
 import { Histogram } from '../stdx/histogram.js';
-import type { Clock } from './clock.js';
 
 const WINDOW_MS = 5_000;
 const SLOTS = 10;

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { BUDGET, type FedBacklog } from '../../../src/core/pace-limits.js';
-import { WriteGate } from '../../../src/env/write-gate.js';
+import { BUDGET, type FedBacklog } from '../../../src/pacing/pace-limits.js';
+import { WriteGate } from '../../../src/pacing/write-gate.js';
 
 const { from, maxGapMs } = BUDGET.slowWrites;
 const BEHIND = { urgency: 1, sinceMs: -60_000, untilMs: 1_000 };

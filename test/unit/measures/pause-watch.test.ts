@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest';
 import type { Clock } from '../../../src/env/clock.js';
-import { Backlog } from '../../../src/env/pause-watch.js';
-import { createMeasures } from '../../../src/env/thread-sampler.js';
+import { eachTurn } from '../../../src/host/turn.js';
+import { Backlog } from '../../../src/measures/pause-watch.js';
+import { createMeasures } from '../../../src/measures/thread-sampler.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { SimProcess } from '../../../src/sim/sim-process.js';
-import { eachTurn } from '../../../src/host/turn.js';
 import { overriding } from '../../support/overriding.js';
 
 function watched() {

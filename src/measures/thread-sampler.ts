@@ -1,5 +1,5 @@
+import type { Clock, Timer } from '../env/clock.js';
 import { RingBuffer } from '../stdx/ring-buffer.js';
-import type { Clock, Timer } from './clock.js';
 import { LatencyMeter } from './latency-meter.js';
 import { PauseWatch } from './pause-watch.js';
 

@@ -1,11 +1,11 @@
-import { LIMITS } from '../../core/limits.js';
-import { BUDGET } from '../../core/pace-limits.js';
-import type { ClientLoad } from '../../core/repair/repair-messages.js';
-import { settingOf } from '../../core/settings.js';
-import type { Clock } from '../../env/clock.js';
-import type { NodeEnv } from '../../env/env.js';
-import type { TaskGroup } from '../../env/task-group.js';
-import type { Budget } from '../../env/work-scheduler.js';
+import { LIMITS } from '../core/limits.js';
+import type { ClientLoad } from '../core/repair/repair-messages.js';
+import { settingOf } from '../core/settings.js';
+import type { Clock } from '../env/clock.js';
+import type { NodeEnv } from '../env/env.js';
+import type { TaskGroup } from '../env/task-group.js';
+import { BUDGET } from './pace-limits.js';
+import type { Budget } from './work-scheduler.js';
 
 export interface ClientLoadMonitorParts extends Pick<NodeEnv, 'probe'> {
   readonly clock: Pick<Clock, 'monotonicMs' | 'wallMs'>;

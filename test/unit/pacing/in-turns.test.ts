@@ -1,7 +1,7 @@
 import { setImmediate as immediate } from 'node:timers/promises';
 import { expect, it } from 'vitest';
-import { inForeground } from '../../../src/env/incremental.js';
 import { SystemClock } from '../../../src/host/system-clock.js';
+import { inForeground } from '../../../src/pacing/incremental.js';
 import type { Steps } from '../../../src/stdx/steps.js';
 
 it('concurrent computations let the event loop poll between any two of their turns', async () => {

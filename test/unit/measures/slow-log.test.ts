@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { SlowLog, type SlowLogParts } from '../../../src/env/slow-log.js';
-import { WaitLog } from '../../../src/env/wait-log.js';
+import { SlowLog, type SlowLogParts } from '../../../src/measures/slow-log.js';
+import { WaitLog } from '../../../src/measures/wait-log.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 
 const KEY = utf8Encode('{cart}:1');

@@ -8,8 +8,8 @@ import {
   type SlowRequest,
   type WaitKind,
 } from '../core/views/slow-views.js';
+import type { Clock } from '../env/clock.js';
 import { utf8Decode, utf8Encode } from '../stdx/bytes.js';
-import type { Clock } from './clock.js';
 import type { Interval, Wait } from './wait-log.js';
 
 export interface SlowLogParts {
