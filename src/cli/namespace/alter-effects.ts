@@ -13,33 +13,37 @@ export function namespaceTexts(view: NamespaceView): SettingTexts {
 
 /** Says which data an alter makes the nodes delete, or delete sooner. */
 export function alterLosses(before: NamespaceView, wanted: OptionEdits): readonly string[] {
-  const {
-    name,
-    changesMs: keptMs,
-    changesBytes: keptBytes = FEED_LIMITS.sizeBytes.default,
-  } = before;
-  const { defaultTtlMs, changesMs, changesBytes = Infinity } = wanted;
-  const former = namespaceTexts(before);
-  const changing = (flag: string, value: string): string =>
-    `changing --${flag} of ${name} from ${former[flag]} to ${value}`;
+  const { defaultTtlMs } = wanted;
   const losses: string[] = [];
   if (typeof defaultTtlMs === 'number' && defaultTtlMs < (before.defaultTtlMs ?? Infinity)) {
     const ttl = exactDuration(defaultTtlMs);
     losses.push(
-      `${changing('default-ttl', ttl)} deletes each new value without a TTL after ${ttl}`,
+      `${changing(before, 'default-ttl', ttl)} deletes each new value without a TTL after ${ttl}`,
     );
   }
-  if (keptMs === undefined) return losses;
+  return [...losses, ...feedLosses(before, wanted)];
+}
+
+/** Says which changes an alter discards. No other setting deletes data at once. */
+export function feedLosses(before: NamespaceView, wanted: OptionEdits): readonly string[] {
+  const { changesMs: keptMs, changesBytes: keptBytes = FEED_LIMITS.sizeBytes.default } = before;
+  const { changesMs, changesBytes = Infinity } = wanted;
+  if (keptMs === undefined) return [];
   const unread = 'even if a consumer or mirror has not read them';
   if (changesMs === 'off')
-    return [...losses, `${changing('changes', 'off')} discards all its changes, ${unread}`];
+    return [`${changing(before, 'changes', 'off')} discards all its changes, ${unread}`];
+  const losses: string[] = [];
   if (changesMs !== undefined && changesMs < keptMs)
     losses.push(
-      `${changing('changes', exactDuration(changesMs))} discards older changes, ${unread}`,
+      `${changing(before, 'changes', exactDuration(changesMs))} discards older changes, ${unread}`,
     );
   if (changesBytes < keptBytes)
     losses.push(
-      `${changing('changes-size', exactSize(changesBytes))} discards the changes that do not fit, ${unread}`,
+      `${changing(before, 'changes-size', exactSize(changesBytes))} discards the changes that do not fit, ${unread}`,
     );
   return losses;
+}
+
+function changing(before: NamespaceView, flag: string, value: string): string {
+  return `changing --${flag} of ${before.name} from ${namespaceTexts(before)[flag]} to ${value}`;
 }

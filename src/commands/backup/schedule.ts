@@ -8,7 +8,7 @@ import { durationFlag } from '../../cli/flags.js';
 import { adviceLines, document } from '../../cli/output/lines.js';
 import {
   changeLines,
-  confirmLosses,
+  warnOfLosses,
   LOSS_FLAGS,
   type SettingTexts,
 } from '../../cli/setting-change.js';
@@ -37,7 +37,7 @@ const FLAGS = {
 export default class BackupSchedule extends ClientCommand {
   static override readonly summary = 'show or set the backup schedule and its retention';
 
-  static override readonly description = `The schedule is a cluster setting, and each run is like \`kv backup create\`. Setting it replaces the whole schedule and starts a backup at once. Older scheduled backups are deleted only after a new one succeeds; manual backups are never deleted. If the new schedule keeps fewer backups, or covers less time, the command asks first on a terminal, and warns otherwise.
+  static override readonly description = `The schedule is a cluster setting, and each run is like \`kv backup create\`. Setting it replaces the whole schedule and starts a backup at once. Older scheduled backups are deleted only after a new one succeeds; manual backups are never deleted. If the new schedule keeps fewer backups, or covers less time, the command warns.
 
 Without arguments, prints the schedule.`;
 
@@ -72,7 +72,7 @@ Without arguments, prints the schedule.`;
           }
         }
         if (call.action === 'schedule' && former !== undefined)
-          await confirmLosses(this, scheduleLosses(former, call.schedule), flags);
+          await warnOfLosses(this, scheduleLosses(former, call.schedule), flags);
         return {
           before: former,
           ...status,

@@ -4,7 +4,7 @@ import { describedEndpoint } from '../../cli/member-endpoint.js';
 import { behindWarnings } from '../../cli/namespace/change-namespace.js';
 import { document } from '../../cli/output/lines.js';
 import { renderTable, type Column } from '../../cli/output/table.js';
-import { confirmLosses, LOSS_FLAGS } from '../../cli/setting-change.js';
+import { warnOfLosses, LOSS_FLAGS } from '../../cli/setting-change.js';
 import { explainMissingMethod } from '../../core/features.js';
 import { parseEdits, rangeText } from '../../core/metadata/setting-changes.js';
 import { SETTING_NAMES, SETTINGS, type SettingName } from '../../core/settings.js';
@@ -43,7 +43,7 @@ export default class ClusterSettings extends ClientCommand {
 
   static override readonly description = `Without flags, the command lists the settings. Each flag changes one on all nodes, without a restart. The value \`default\` resets it.
 
-A change that could lose or revive data is refused. The hint window must stay shorter than the tombstone grace, and all nodes must be up before you shorten either. The command then asks first on a terminal, and warns otherwise.`;
+A change that could lose or revive data is refused. The hint window must stay shorter than the tombstone grace, and all nodes must be up before you shorten either. The command then warns of what the nodes will delete.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',
@@ -80,9 +80,9 @@ A change that could lose or revive data is refused. The hint window must stay sh
               throw explainMissingMethod(error, described.name, 'settings');
             });
         if (!Object.keys(DELETED).some((name) => name in values)) return await send(dryRun);
-        // Check first, so that nobody confirms a change that is then refused.
+        // Check first, so that nobody is warned of a change that is then refused.
         const tried = await send(true);
-        await confirmLosses(this, tried.settings.flatMap(lossOf), flags);
+        await warnOfLosses(this, tried.settings.flatMap(lossOf), flags);
         return dryRun ? tried : await send(false);
       },
     );

@@ -1,9 +1,10 @@
 import { Args, Flags, type Interfaces } from '@oclif/core';
 import type { CommandResult } from '../../cli/base-command.js';
 import { ClientCommand, type ConnectionFlags } from '../../cli/client-command.js';
+import { confirmYes } from '../../cli/confirm.js';
 import { ACCEPT_LINK_FLAG, decisionsIn } from '../../cli/dc/decision-flags.js';
 import { describedEndpoint } from '../../cli/member-endpoint.js';
-import { alterLosses, namespaceTexts } from '../../cli/namespace/alter-effects.js';
+import { alterLosses, feedLosses, namespaceTexts } from '../../cli/namespace/alter-effects.js';
 import { changeNamespace, printChanged } from '../../cli/namespace/change-namespace.js';
 import {
   defaultTtlFlag,
@@ -16,8 +17,9 @@ import {
 import { countsText } from '../../cli/namespace/render-namespaces.js';
 import { carryOut, withPlan, type PlanSession } from '../../cli/rebalance/plan-workflow.js';
 import { planFlags, stageFlag, YES_FLAG } from '../../cli/rebalance/topology-flags.js';
-import { changeLines, confirmLosses } from '../../cli/setting-change.js';
+import { changeLines, warnOfLosses } from '../../cli/setting-change.js';
 import { badUsage, KvError } from '../../core/errors.js';
+import type { OptionEdits } from '../../core/metadata/namespace-options.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
 import { countIn, sameCopies } from '../../core/metadata/replication.js';
 import { dcsIn } from '../../core/rebalance/link-need.js';
@@ -57,7 +59,7 @@ export default class NamespaceAlter extends ClientCommand {
 
   static override readonly description = `Existing values keep the TTL they were written with. They follow a change of compression when garbage collection or \`kv compact\` moves them.
 
-The command prints the former value of each setting. A shorter or smaller change feed discards changes at once, and a shorter default TTL deletes new values sooner. So it asks first on a terminal, and warns otherwise.
+The command prints the former value of each setting. It warns of a shorter default TTL, and of a shorter or smaller change feed. The feed discards changes at once, so for that it also asks on a terminal, except with --yes, -q or --json.
 
 Each node applies the limits by itself, and refuses the excess with KV_RATE_LIMITED. The client library waits and sends it again.
 
@@ -119,7 +121,7 @@ If the default level would come to depend on the link between data centres, add 
         const { namespaces } = await client.askNode(endpoint, (node, ms) => node.namespaces(ms));
         // The node itself reports a name that is unknown, or closed to this user.
         this.#previous = namespaces.find(({ name }) => name === args.name);
-        if (this.#previous) await confirmLosses(this, alterLosses(this.#previous, settings), flags);
+        if (this.#previous) await this.#confirmLosses(this.#previous, settings, flags);
         return { action: 'alter', name: args.name, ...settings };
       }),
     );
@@ -128,6 +130,17 @@ If the default level would come to depend on the link between data centres, add 
       this.#previous &&
       changeLines(namespaceTexts(this.#previous), namespaceTexts(changed.namespace), { named });
     await printChanged(this, { lines, ...changed }, 'altered');
+  }
+
+  /** A set-up script can have a terminal too, so only a loss that happens at once is asked about. */
+  async #confirmLosses(
+    before: NamespaceView,
+    wanted: OptionEdits,
+    flags: ReplicationFlags,
+  ): Promise<void> {
+    await warnOfLosses(this, alterLosses(before, wanted), flags);
+    if (feedLosses(before, wanted).length > 0 && this.mayPrompt(flags) && !this.quiet)
+      await confirmYes({ what: 'Make this change', given: flags.yes, interactive: true });
   }
 
   async #replicate(namespace: string, flags: ReplicationFlags): Promise<void> {

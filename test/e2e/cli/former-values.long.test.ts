@@ -50,7 +50,7 @@ it('-q hides that warning only with --yes, and JSON has it with the former setti
   });
 });
 
-it('a terminal is asked first, and changes nothing without a yes', async () => {
+it('a terminal is asked before a feed shrinks, and changes nothing without a yes', async () => {
   await kv('namespace alter shop --changes 2d');
   const alter = `'${process.execPath}' bin/run.js namespace alter shop --changes 2s -e ${cluster.endpoints()}`;
   const session = new TerminalSession(`${alter}; echo "first=$?"; ${alter}`);
@@ -60,6 +60,23 @@ it('a terminal is asked first, and changes nothing without a yes', async () => {
   await session.see(/first=7[^]*\[y\/N\]/);
   session.type('y\r');
   await session.see('changes changed from 2d to 2s');
+});
+
+it.each([
+  ['namespace alter shop --changes', '2d', '2s -q'],
+  ['namespace alter shop --changes', '2d', 'off --json'],
+  ['namespace alter shop --changes 1d --changes-size', '2GiB', '2MiB --quiet'],
+  ['namespace alter shop --default-ttl', '2d', '1h'],
+  ['cluster settings --hint-window', '2h', '2m'],
+  ['cluster settings --tombstone-grace', '12d', '3d'],
+  [`${SCHEDULE} --keep 7 --every`, '1d', '6h'],
+  [`${SCHEDULE} --every 1d --keep`, '14', '1 --no-input'],
+])('%s %s, then %s, only warns a terminal', async (line, high, low) => {
+  await kv(`${line} ${high} --yes`);
+  const lower = `'${process.execPath}' bin/run.js ${line} ${low} -e ${cluster.endpoints()}`;
+  const session = new TerminalSession(`${lower}; echo "code=$?"`);
+  onTestFinished(() => session.end());
+  await session.see(/changing[^]*code=0/);
 });
 
 it.each([
