@@ -3,7 +3,7 @@ import type { BatchOperation, SeenEntry, Storage } from '../../env/storage.js';
 import { StoreDamage } from '../../env/store-damage.js';
 import { cacheHash } from '../../stdx/byte-cache.js';
 import { byteText } from '../../stdx/byte-text.js';
-import type { BackgroundWrite, Move } from './evacuation.js';
+import type { BackgroundWrite, Move } from './collector/evacuation.js';
 import type { FrameOperation } from './frame.js';
 import { decodeIndexEntry, isPlainValue, isSamePlace } from './index-entry.js';
 import type { KnownPlace, PlaceCache } from './place-cache.js';

@@ -10,7 +10,7 @@ import { backoffMs } from '../../stdx/backoff.js';
 import { formatSize } from '../../stdx/size.js';
 import { damageText } from '../loss/check-tables.js';
 import { pageOf } from '../walk.js';
-import type { BackgroundWrite, Move } from './evacuation.js';
+import type { BackgroundWrite, Move } from './collector/evacuation.js';
 import { decodeIndexEntry } from './index-entry.js';
 import type { LogLimits } from './log-limits.js';
 import { WHOLE_KEY } from './own-keys.js';

@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { NAMESPACE_MODES } from '../../../src/core/metadata/cluster-metadata.js';
-import { Collector } from '../../../src/store/log/collector.js';
+import { Collector } from '../../../src/store/log/collector/collector.js';
 import {
   addNamespace,
   BackupDir,

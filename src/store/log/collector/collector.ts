@@ -1,33 +1,33 @@
-import { KvError } from '../../core/errors.js';
-import { isReceiptKey } from '../../core/serial/state-format.js';
-import type { LogFigures } from '../../core/views/log-views.js';
-import type { NodeEnv } from '../../env/env.js';
-import type { LogFolder, Storage } from '../../env/storage.js';
-import { TaskGroup } from '../../env/task-group.js';
-import { PACE, type Pace } from '../../pacing/pace-limits.js';
-import { Pacer } from '../../pacing/pacer.js';
-import { asError } from '../../stdx/as-error.js';
-import { Deferred } from '../../stdx/deferred.js';
-import { onAbort } from '../../stdx/on-abort.js';
-import { SpareBuffer } from '../../stdx/spare-buffer.js';
-import { sealU48 } from '../system-keys.js';
+import { KvError } from '../../../core/errors.js';
+import { isReceiptKey } from '../../../core/serial/state-format.js';
+import type { LogFigures } from '../../../core/views/log-views.js';
+import type { NodeEnv } from '../../../env/env.js';
+import type { LogFolder, Storage } from '../../../env/storage.js';
+import { TaskGroup } from '../../../env/task-group.js';
+import { PACE, type Pace } from '../../../pacing/pace-limits.js';
+import { Pacer } from '../../../pacing/pacer.js';
+import { asError } from '../../../stdx/as-error.js';
+import { Deferred } from '../../../stdx/deferred.js';
+import { onAbort } from '../../../stdx/on-abort.js';
+import { SpareBuffer } from '../../../stdx/spare-buffer.js';
+import { sealU48 } from '../../system-keys.js';
 import {
   Evacuation,
   type BackgroundWrite,
   type EvacuationParts,
   type EvacuationStep,
 } from './evacuation.js';
-import type { FrameOperation } from './frame.js';
+import type { FrameOperation } from '../frame.js';
 import { FreeSpace } from './free-space.js';
-import type { KeyFiles } from './key-files.js';
-import type { LogLimits } from './log-limits.js';
-import { GAP_KEY } from './own-keys.js';
-import type { KnownPlace } from './place-cache.js';
+import type { KeyFiles } from '../key-files.js';
+import type { LogLimits } from '../log-limits.js';
+import { GAP_KEY } from '../own-keys.js';
+import type { KnownPlace } from '../place-cache.js';
 import type { RangeRemovals } from './range-removals.js';
 import { ReceiptAllowance } from './receipt-allowance.js';
-import type { RecordLog } from './record-log.js';
-import type { SegmentHolds } from './segment-holds.js';
-import type { Segment, SegmentTable } from './segment-table.js';
+import type { RecordLog } from '../record-log.js';
+import type { SegmentHolds } from '../segment-holds.js';
+import type { Segment, SegmentTable } from '../segment-table.js';
 import { WriteThrottle } from './write-throttle.js';
 
 export interface CollectorParts {

@@ -1,8 +1,8 @@
-import type { GroupGarbage } from '../../env/storage.js';
-import { namespaceOfKey, REMOVED_BYTES, removedBytesKey, sealU48 } from '../system-keys.js';
-import type { CarriedKeys } from './carried-keys.js';
-import type { FrameOperation } from './frame.js';
-import type { Segment, SegmentTable } from './segment-table.js';
+import type { GroupGarbage } from '../../../env/storage.js';
+import { namespaceOfKey, REMOVED_BYTES, removedBytesKey, sealU48 } from '../../system-keys.js';
+import type { CarriedKeys } from '../carried-keys.js';
+import type { FrameOperation } from '../frame.js';
+import type { Segment, SegmentTable } from '../segment-table.js';
 
 /** A segment is rewritten for a removal if that has freed this share of it. */
 const MIN_SHARE = 0.1;

@@ -1,4 +1,4 @@
-import type { LogLimits } from './log-limits.js';
+import type { LogLimits } from '../log-limits.js';
 
 /** The lifetime of most receipts, in steps. */
 const STEP_MS = 60_000;

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import type { Disk } from '../../../../src/env/storage.js';
-import { MemoryDisk } from '../../../../src/sim/memory-disk.js';
-import { replacing } from '../../../../src/sim/run/replacing.js';
-import { utf8Decode } from '../../../../src/stdx/bytes.js';
+import type { Disk } from '../../../../../src/env/storage.js';
+import { MemoryDisk } from '../../../../../src/sim/memory-disk.js';
+import { replacing } from '../../../../../src/sim/run/replacing.js';
+import { utf8Decode } from '../../../../../src/stdx/bytes.js';
 import {
   contentOf,
   fillWithGarbage,
@@ -13,7 +13,7 @@ import {
   put,
   SMALL_LOG,
   valueOf,
-} from '../../../support/store/log-harness.js';
+} from '../../../../support/store/log-harness.js';
 
 /** Calls `onRead` after each lookup in the index, before its caller gets the result. */
 function watched(

@@ -1,5 +1,5 @@
-import type { Clock } from '../../env/clock.js';
-import { Deferred } from '../../stdx/deferred.js';
+import type { Clock } from '../../../env/clock.js';
+import { Deferred } from '../../../stdx/deferred.js';
 
 /**
  * The longest that one batch waits, with ample space and with none. The clock ceiling shares those

@@ -1,4 +1,4 @@
-import { namespaceOfData } from '../../core/version/data-key.js';
+import { namespaceOfData } from '../../../core/version/data-key.js';
 import {
   UNOWNED_GROUP,
   type Discard,
@@ -7,16 +7,16 @@ import {
   type LogRemovals,
   type RemovedRanges,
   type Storage,
-} from '../../env/storage.js';
-import type { CarriedKeys } from './carried-keys.js';
-import { DroppedNamespaces } from './dropped-namespaces.js';
-import type { FrameOperation } from './frame.js';
-import type { LogLimits } from './log-limits.js';
-import { KeyRanges } from './rebuild/key-ranges.js';
-import { isDataKey } from './record-keys.js';
-import type { RecordLog } from './record-log.js';
+} from '../../../env/storage.js';
+import type { CarriedKeys } from '../carried-keys.js';
+import { DroppedNamespaces } from '../dropped-namespaces.js';
+import type { FrameOperation } from '../frame.js';
+import type { LogLimits } from '../log-limits.js';
+import { KeyRanges } from '../rebuild/key-ranges.js';
+import { isDataKey } from '../record-keys.js';
+import type { RecordLog } from '../record-log.js';
 import { RemovedGarbage } from './removed-garbage.js';
-import type { Segment, SegmentTable } from './segment-table.js';
+import type { Segment, SegmentTable } from '../segment-table.js';
 
 interface RangeRemovalsParts {
   readonly index: Storage;

@@ -1,23 +1,23 @@
-import type { LogFolder, Storage } from '../../env/storage.js';
-import type { Pacer } from '../../pacing/pacer.js';
-import { cacheHash } from '../../stdx/byte-cache.js';
-import { copyBytes } from '../../stdx/bytes.js';
-import type { SpareBuffer } from '../../stdx/spare-buffer.js';
-import type { Compression } from './compression.js';
+import type { LogFolder, Storage } from '../../../env/storage.js';
+import type { Pacer } from '../../../pacing/pacer.js';
+import { cacheHash } from '../../../stdx/byte-cache.js';
+import { copyBytes } from '../../../stdx/bytes.js';
+import type { SpareBuffer } from '../../../stdx/spare-buffer.js';
+import type { Compression } from '../compression.js';
 import {
   frameEntries,
   logBytesOf,
   type FrameOperation,
   type Origin,
   type StoredValue,
-} from './frame.js';
-import { decodeIndexEntry, isSamePlace, plainLength, type Place } from './index-entry.js';
-import type { LogLimits } from './log-limits.js';
-import type { KnownPlace } from './place-cache.js';
+} from '../frame.js';
+import { decodeIndexEntry, isSamePlace, plainLength, type Place } from '../index-entry.js';
+import type { LogLimits } from '../log-limits.js';
+import type { KnownPlace } from '../place-cache.js';
 import type { RangeRemovals } from './range-removals.js';
-import { keepsRemoval, isWholeValue, RECORD_RANGES } from './record-keys.js';
-import { SegmentReader } from './segment-reader.js';
-import type { Segment } from './segment-table.js';
+import { keepsRemoval, isWholeValue, RECORD_RANGES } from '../record-keys.js';
+import { SegmentReader } from '../segment-reader.js';
+import type { Segment } from '../segment-table.js';
 
 /** A live record that is appended to the log again. */
 export interface Move extends StoredValue {

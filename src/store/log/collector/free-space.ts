@@ -1,4 +1,4 @@
-import type { SegmentTable } from './segment-table.js';
+import type { SegmentTable } from '../segment-table.js';
 
 /**
  * What happens as garbage takes a growing share of the spare space. Each response rises from
