@@ -19,6 +19,7 @@ import type { runDashboard } from '../../src/tui/main.js';
 import type { ViewName } from '../../src/tui/state/state.js';
 import { fakeTick } from '../../test/support/tui/fake-cluster.js';
 import { LivingSource } from '../../test/support/tui/fake-source.js';
+import { numberOf } from '../support/flags.js';
 
 const { values } = parseArgs({
   options: {
@@ -27,6 +28,8 @@ const { values } = parseArgs({
     views: { type: 'string', default: 'overview,ring,gossip,node' },
   },
 });
+const seconds = numberOf('--seconds', values.seconds);
+const frames = numberOf('--frames', values.frames);
 const KEYS = 20;
 const bundle = new URL('../../dist/tui/main.mjs', import.meta.url).href;
 const built = (await import(bundle)) as { readonly runDashboard: typeof runDashboard };
@@ -131,7 +134,6 @@ const cpuMs = (): number => (process.cpuUsage().user + process.cpuUsage().system
 const rounded = (value: number): number => Number(value.toFixed(1));
 
 async function measureView(terminal: Counter, source: FedSource): Promise<object> {
-  const seconds = Number(values.seconds);
   // Encode the ticks in advance, so that only the dashboard's work is measured.
   const ticks = Array.from({ length: seconds }, (_, second) => encoded(tickAt(61 + second)));
   await sleep(300);
@@ -166,7 +168,6 @@ async function measureView(terminal: Counter, source: FedSource): Promise<object
 
 /** Shows the heap at each tenth of the frames. A key forces each frame, and changes the view. */
 async function measureHeap(terminal: Counter, source: FedSource): Promise<void> {
-  const frames = Number(values.frames);
   for (let frame = 1; frame <= frames; frame++) {
     source.send(tickAt(60 + frame));
     await sleep(0);
@@ -184,4 +185,4 @@ for (const view of values.views.split(',').filter(Boolean))
   table[view] = await withDashboard(view as ViewName, measureView);
 console.table(table);
 console.log('targets: under 8 % of a core, a key within 100 ms, and a flat heap');
-if (Number(values.frames) > 0) await withDashboard('overview', measureHeap);
+if (frames > 0) await withDashboard('overview', measureHeap);

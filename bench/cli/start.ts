@@ -1,6 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { medianOf } from '../../src/stdx/median.js';
+import { jsonOption } from '../support/flags.js';
 import { startRealCluster } from '../support/real-cluster.js';
 import { printReport } from '../support/report.js';
 
@@ -45,5 +46,4 @@ function timed(args: readonly string[]): number {
   return performance.now() - startMs;
 }
 
-if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href)
-  await run({ json: process.argv.includes('--json') });
+if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) await run(jsonOption());

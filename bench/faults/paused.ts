@@ -7,7 +7,7 @@ import { defaultLevelOf, parseMode } from '../../src/core/mode-rules.js';
 import { parseDuration } from '../../src/stdx/duration.js';
 import { clock, closedLoop } from '../support/closed-loop.js';
 import { DataSet } from '../support/data-set.js';
-import { numberOf, sizeOf } from '../support/flags.js';
+import { BadOption, numberOf, sizeOf } from '../support/flags.js';
 import { startRealCluster } from '../support/real-cluster.js';
 import { printReport } from '../support/report.js';
 
@@ -34,7 +34,7 @@ const MODE = parseMode(flags.mode);
 const PAUSES_MS = flags.pause.split(',').map((text) => {
   const ms = parseDuration(text);
   if (ms !== undefined && ms > 0) return ms;
-  throw new Error(`--pause must list durations such as 200ms,1s, not "${text}"`);
+  throw new BadOption(`--pause must list durations such as 200ms,1s, not "${text}"`);
 });
 const RATE = countOf('--rate', flags.rate);
 const ROUNDS = flags.rounds === undefined ? undefined : countOf('--rounds', flags.rounds);
@@ -48,7 +48,7 @@ let operations = 0;
 function countOf(name: string, text: string): number {
   const count = numberOf(name, text);
   if (count >= 1) return count;
-  throw new Error(`${name} must be at least 1, not "${text}"`);
+  throw new BadOption(`${name} must be at least 1, not "${text}"`);
 }
 
 /** Even numbers are gets, and odd ones puts. */

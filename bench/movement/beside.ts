@@ -17,7 +17,7 @@ import { PipelinedClient } from '../requests/redis/pipelined-client.js';
 import { defined } from '../../test/support/defined.js';
 import { clock } from '../support/closed-loop.js';
 import { DataSet } from '../support/data-set.js';
-import { positiveOf } from '../support/flags.js';
+import { BadOption, positiveOf } from '../support/flags.js';
 import { changeWhenAccepted, hasNoPlan } from '../support/plans.js';
 import { defaultEnvironment, startRealCluster, type RealCluster } from '../support/real-cluster.js';
 import { printReport } from '../support/report.js';
@@ -296,7 +296,7 @@ function rounded(value: number): number {
 function chosen(flag: 'work' | 'load', known: readonly string[]): readonly string[] {
   const unknown = flags[flag].split(',').find((name) => !known.includes(name));
   if (unknown === undefined) return flags[flag].split(',');
-  throw new Error(`--${flag} takes ${known.join(', ')}, not "${unknown}"`);
+  throw new BadOption(`--${flag} takes ${known.join(', ')}, not "${unknown}"`);
 }
 
 chosen('load', ['light', 'half']);

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import type { KvClient } from '../../src/client/client.js';
 import { DataSet } from '../support/data-set.js';
-import { numberOf, sizeOf } from '../support/flags.js';
+import { BadOption, numberOf, sizeOf } from '../support/flags.js';
 import { changeWhenAccepted, hasNoPlan, request } from '../support/plans.js';
 import { startRealCluster, type RealCluster } from '../support/real-cluster.js';
 import { copyAtFloor, type Copied } from './refill/floor.js';
@@ -200,9 +200,9 @@ async function compare(name: string, dir: string): Promise<readonly object[]> {
 const names = flags.only.split(',').filter((name) => name !== '');
 const unknown = names.find((name) => !(name in CASES));
 if (unknown !== undefined)
-  throw new Error(`unknown case "${unknown}"; choose from ${Object.keys(CASES).join()}`);
+  throw new BadOption(`unknown case "${unknown}"; choose from ${Object.keys(CASES).join()}`);
 if (flags.before !== undefined && !existsSync(resolve(flags.before, 'dist')))
-  throw new Error(`${flags.before} is not a built checkout; run npm run build there`);
+  throw new BadOption(`${flags.before} is not a built checkout; run npm run build there`);
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(130));
 const dir = resolve(flags.dir ?? mkdtempSync(join(tmpdir(), 'kv-bench-')));
 try {

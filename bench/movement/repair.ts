@@ -2,6 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
+import { parseArgs } from 'node:util';
 import { clusterViewOf } from '../../src/core/metadata/cluster-view.js';
 import type { RepairRequestBody, RepairReply } from '../../src/core/repair/repair-messages.js';
 import { repairReplyBytes, repairRequestBytes } from '../../src/core/repair/repair-size.js';
@@ -15,7 +16,7 @@ import { Prng } from '../../src/stdx/prng.js';
 import { LevelDisk } from '../../src/store/io/level/level-disk.js';
 import { openStore, type OpenedStore } from '../../src/store/open-store.js';
 import { clusterOfSize, idOf } from '../../test/support/metadata/states.js';
-import { numberFlag } from '../support/flags.js';
+import { numberOf } from '../support/flags.js';
 import { printReport } from '../support/report.js';
 import { benchEnv } from '../storage/store.js';
 
@@ -28,22 +29,30 @@ import { benchEnv } from '../storage/store.js';
  *       [--value-bytes 1024] [--json]
  */
 
-const flags = process.argv.slice(2);
-const RECORDS = numberFlag('--records', 1_000_000);
-const DIFFERING = numberFlag('--differing', 1_000);
+const { values: flags } = parseArgs({
+  options: {
+    records: { type: 'string', default: '1000000' },
+    differing: { type: 'string', default: '1000' },
+    'value-bytes': { type: 'string', default: '0' },
+    'per-leaf': { type: 'string', default: '0' },
+    json: { type: 'boolean', default: false },
+  },
+});
+const RECORDS = numberOf('--records', flags.records);
+const DIFFERING = numberOf('--differing', flags.differing);
 /** Value size of the matching records, whose values are not read. */
 const VALUE_BYTES = 100;
 const IN_FLIGHT = 2_048;
 /** The two methods alternate in one run, so adjacent rows have comparable CPU times. */
-const DIFFERENCES = listFlag('--value-bytes', [100, 1_024, 10_240]).flatMap((valueBytes) =>
+const DIFFERENCES = listFlag('value-bytes', [100, 1_024, 10_240]).flatMap((valueBytes) =>
   [false, true, false, true].map((sums) => ({ valueBytes, sums })),
 );
 const NAMESPACE = 1;
 const RUNS = [{ from: 0, to: SLOT_COUNT }];
 const VIEW = clusterViewOf(clusterOfSize(2));
 
-function listFlag(name: string, typical: readonly number[]): readonly number[] {
-  const one = numberFlag(name, 0);
+function listFlag(name: 'value-bytes' | 'per-leaf', typical: readonly number[]): readonly number[] {
+  const one = numberOf(`--${name}`, flags[name]);
   return one === 0 ? typical : [one];
 }
 
@@ -275,8 +284,8 @@ async function measure(perLeaf: number): Promise<readonly object[]> {
 }
 
 const rows: object[] = [];
-for (const perLeaf of listFlag('--per-leaf', [1, 100, 10_000]))
+for (const perLeaf of listFlag('per-leaf', [1, 100, 10_000]))
   rows.push(...(await measure(perLeaf)));
 printReport('a repair of the whole ring between two stores', rows, {
-  json: flags.includes('--json'),
+  json: flags.json,
 });

@@ -2,6 +2,7 @@ import { pathToFileURL } from 'node:url';
 import type { KvClient } from '../../src/client/client.js';
 import { closedLoop, type Round } from '../support/closed-loop.js';
 import { DataSet } from '../support/data-set.js';
+import { jsonOption } from '../support/flags.js';
 import { startRealCluster } from '../support/real-cluster.js';
 import { printReport } from '../support/report.js';
 
@@ -83,5 +84,4 @@ function round(value: number): number {
   return Math.round(value * 10) / 10;
 }
 
-if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href)
-  await run({ json: process.argv.includes('--json') });
+if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) await run(jsonOption());

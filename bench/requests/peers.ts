@@ -4,7 +4,7 @@ import type { Tally } from '../../src/cli/bench/tally.js';
 import { asError } from '../../src/stdx/as-error.js';
 import { closedLoop, type Round } from '../support/closed-loop.js';
 import { DataSet } from '../support/data-set.js';
-import { numberOf } from '../support/flags.js';
+import { BadOption, numberOf } from '../support/flags.js';
 import { startCassandra } from './peers/cassandra.js';
 import { NotInstalled, type Contender } from './peers/contender.js';
 import { startEtcd } from './peers/etcd.js';
@@ -165,7 +165,7 @@ async function main(): Promise<void> {
   };
   const chosen = flags.only.split(',').map((name) => {
     const start = STORES.get(name);
-    if (start === undefined) throw new Error(`unknown store "${name}"`);
+    if (start === undefined) throw new BadOption(`unknown store "${name}"`);
     return { name, start };
   });
   const results = new Map<string, Map<string, Round>>();

@@ -10,6 +10,7 @@ import { SystemRandom } from '../../src/server/process/system-random.js';
 import { LogRecorder, MetricsRecorder } from '../../src/sim/recorders.js';
 import { medianOf } from '../../src/stdx/median.js';
 import { closedLoop, type Round } from '../support/closed-loop.js';
+import { jsonOption } from '../support/flags.js';
 import { printReport } from '../support/report.js';
 
 /**
@@ -198,5 +199,5 @@ const [, main = '', role = '', port = ''] = process.argv;
 if (import.meta.url === pathToFileURL(main).href) {
   if (role === SERVE) await serve();
   else if (role === DELAY) await delay(Number(port));
-  else await run({ json: process.argv.includes('--json') });
+  else await run(jsonOption());
 }

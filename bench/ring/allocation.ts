@@ -4,6 +4,7 @@ import { Ring } from '../../src/core/ring/ring.js';
 import { moveFiguresOf, ringFiguresOf } from '../../src/sim/ring/ring-figures.js';
 import { growRing, type RingLayout } from '../../src/sim/ring/ring-layout.js';
 import { medianOf } from '../../src/stdx/median.js';
+import { jsonOption } from '../support/flags.js';
 
 /**
  * Measures the balance of token allocation and the cost of a join. Nodes join one at a time at RF
@@ -140,5 +141,5 @@ function combine(all: readonly Measures[], how: (values: readonly number[]) => n
 }
 
 if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
-  run({ json: process.argv.includes('--json') });
+  run(jsonOption());
 }

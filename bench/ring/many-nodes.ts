@@ -15,7 +15,7 @@ import { errorMessage } from '../../src/stdx/as-error.js';
 import { medianOf } from '../../src/stdx/median.js';
 import { formatSize } from '../../src/stdx/size.js';
 import { GossipCluster } from '../../test/support/membership/gossip-cluster.js';
-import { positiveOf } from '../support/flags.js';
+import { numberOf, positiveOf } from '../support/flags.js';
 import { CheckedLoad } from './many-nodes/checked-load.js';
 import { Fleet, NODES_PER_HOST, nodesOf, rackOf, RACKS } from './many-nodes/fleet.js';
 import { printReport } from '../support/report.js';
@@ -31,7 +31,7 @@ const { values: flags } = parseArgs({
     json: { type: 'boolean', default: false },
   },
 });
-const HOSTS = Number(flags.hosts);
+const HOSTS = numberOf('--hosts', flags.hosts);
 if (!Number.isInteger(HOSTS) || HOSTS < RACKS) {
   process.stderr.write(`--hosts must be a whole number of at least ${RACKS}, one for each rack\n`);
   process.exit(2);

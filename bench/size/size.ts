@@ -1,5 +1,5 @@
 import { parseArgs } from 'node:util';
-import { numberOf } from '../support/flags.js';
+import { BadOption, numberOf } from '../support/flags.js';
 import { measureBackup } from './backup.js';
 import { measureIndexRewrites } from './index-rewrites.js';
 import { measurePlan } from './plan.js';
@@ -38,7 +38,7 @@ const scales = flags.scales.split(',').map((text) => numberOf('--scales', text))
 const parts = flags.only.split(',').map((name) => {
   const measure = PARTS[name];
   if (measure !== undefined) return { name, measure };
-  throw new Error(`--only takes ${Object.keys(PARTS).join(', ')}, not "${name}"`);
+  throw new BadOption(`--only takes ${Object.keys(PARTS).join(', ')}, not "${name}"`);
 });
 
 /** Puts the sizes of each operation below each other. */

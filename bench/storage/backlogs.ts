@@ -9,7 +9,7 @@ import { ROOT } from '../../test/support/processes/staged-process.js';
 import '../release/exit-on-signal.js';
 import { clock } from '../support/closed-loop.js';
 import { DataSet } from '../support/data-set.js';
-import { positiveOf } from '../support/flags.js';
+import { BadOption, positiveOf } from '../support/flags.js';
 import { startRealCluster } from '../support/real-cluster.js';
 import { printReport } from '../support/report.js';
 
@@ -39,7 +39,7 @@ const GRACE_MS = 60_000;
 const CASES = { hints, expiry, purge };
 const chosen = Object.entries(CASES).filter(([name]) => flags.only.split(',').includes(name));
 if (chosen.length < flags.only.split(',').length)
-  throw new Error(`--only takes ${Object.keys(CASES).join(', ')}, not "${flags.only}"`);
+  throw new BadOption(`--only takes ${Object.keys(CASES).join(', ')}, not "${flags.only}"`);
 
 const cluster = await startRealCluster(3, flags.launcher);
 const client = cluster.client();

@@ -1,6 +1,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { parseArgs } from 'node:util';
 import { openLoop } from '../../src/cli/bench/loops.js';
 import { Tally } from '../../src/cli/bench/tally.js';
 import { LIMITS } from '../../src/core/limits.js';
@@ -17,7 +18,7 @@ import { LevelDisk } from '../../src/store/io/level/level-disk.js';
 import { openStore } from '../../src/store/open-store.js';
 import type { Store } from '../../src/store/store.js';
 import { clock } from '../support/closed-loop.js';
-import { numberFlag } from '../support/flags.js';
+import { numberOf } from '../support/flags.js';
 import { printReport } from '../support/report.js';
 import { benchEnv } from './store.js';
 
@@ -32,10 +33,16 @@ import { benchEnv } from './store.js';
 // Use the same heap settings as a node.
 tuneHeap();
 
-const flags = process.argv.slice(2);
-const KEYS = numberFlag('--keys', 1_000_000);
+const { values: flags } = parseArgs({
+  options: {
+    keys: { type: 'string', default: '1000000' },
+    rate: { type: 'string', default: '500' },
+    json: { type: 'boolean', default: false },
+  },
+});
+const KEYS = numberOf('--keys', flags.keys);
 /** Operations per second of the other traffic, half puts and half gets. */
-const RATE = numberFlag('--rate', 500);
+const RATE = numberOf('--rate', flags.rate);
 const VALUE_BYTES = 100;
 const OTHER_KEYS = 10_000;
 const OTHER_BYTES = 1_024;
@@ -150,7 +157,7 @@ try {
   }));
   const p99 = (during.p99Ms / before.p99Ms).toFixed(2);
   const title = `${KEYS} keys expire together: swept in ${tookS.toFixed(0)} s, p99 of other traffic x${p99}`;
-  printReport(title, rows, { json: flags.includes('--json') });
+  printReport(title, rows, { json: flags.json });
 } finally {
   await tasks.stop();
   await hashTree.stop();

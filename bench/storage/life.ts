@@ -5,7 +5,7 @@ import { parseArgs } from 'node:util';
 import { formatSize } from '../../src/stdx/size.js';
 import { earlierBuild, RELEASES } from '../../test/support/processes/earlier-build.js';
 import { DataSet } from '../support/data-set.js';
-import { positiveOf, sizeOf } from '../support/flags.js';
+import { BadOption, positiveOf, sizeOf } from '../support/flags.js';
 import { startRealCluster } from '../support/real-cluster.js';
 import { printReport } from '../support/report.js';
 import type { Life, Progress } from './life/life.js';
@@ -34,10 +34,10 @@ const { values: flags } = parseArgs({
 const valueBytes = sizeOf('--size', flags.size);
 const data = new DataSet('key', positiveOf('--keys', flags.keys), valueBytes);
 const names = Object.keys(STEPS);
-if (!names.includes(flags.until)) throw new Error(`--until must be one of ${names.join(', ')}`);
+if (!names.includes(flags.until)) throw new BadOption(`--until must be one of ${names.join(', ')}`);
 const commit = Object.entries(RELEASES).find(([release]) => release === flags.release)?.[1];
 if (flags.release !== undefined && commit === undefined)
-  throw new Error(`--release must be one of ${Object.keys(RELEASES).join(', ')}`);
+  throw new BadOption(`--release must be one of ${Object.keys(RELEASES).join(', ')}`);
 
 const root = flags.dir ?? mkdtempSync(join(tmpdir(), 'kv-life-'));
 const dir = join(root, `${data.keys}x${valueBytes}-${flags.release ?? 'current'}`);

@@ -2,9 +2,9 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { parseSize } from '../../src/stdx/size.js';
 import { LevelDisk } from '../../src/store/io/level/level-disk.js';
 import { Store } from '../../src/store/store.js';
+import { positiveOf, sizeOf } from '../support/flags.js';
 import { printReport } from '../support/report.js';
 import { Bench, benchEnv } from './store.js';
 import { bytesIn } from '../support/usage.js';
@@ -12,9 +12,9 @@ import { bytesIn } from '../support/usage.js';
 /**
  * Measures a store's disk use under uniform overwrites at full speed. Loads the data, then
  * overwrites it `--times` times.
+ *
+ *     npm run bench -- space [--size 10KiB] [--data 800MiB] [--times 3] [--json]
  */
-const USAGE = `npm run bench -- space [--size 10KiB] [--data 800MiB] [--times 3] [--json]
-`;
 const IN_FLIGHT = 64;
 const PARTS_PER_TIME = 2;
 
@@ -26,12 +26,9 @@ const { values } = parseArgs({
     json: { type: 'boolean', default: false },
   },
 });
-const valueBytes = parseSize(values.size);
-const dataBytes = parseSize(values.data);
-if (valueBytes === undefined || dataBytes === undefined || !(Number(values.times) > 0)) {
-  process.stderr.write(USAGE);
-  process.exit(2);
-}
+const valueBytes = sizeOf('--size', values.size);
+const dataBytes = sizeOf('--data', values.data);
+const times = positiveOf('--times', values.times);
 const keys = Math.floor(dataBytes / valueBytes);
 const path = await mkdtemp(join(tmpdir(), 'kv-bench-space-'));
 const readiness = {
@@ -61,7 +58,7 @@ try {
     });
   };
   await row('loaded', 'put', keys);
-  const parts = Number(values.times) * PARTS_PER_TIME;
+  const parts = times * PARTS_PER_TIME;
   for (let part = 1; part <= parts; part++)
     await row(
       `overwritten ${part / PARTS_PER_TIME} times`,

@@ -1,6 +1,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { parseArgs } from 'node:util';
 import { pathToFileURL } from 'node:url';
 import { closedLoop } from '../../src/cli/bench/loops.js';
 import { Tally } from '../../src/cli/bench/tally.js';
@@ -17,6 +18,7 @@ import { LogDisk } from '../../src/store/log/log-disk.js';
 import type { Mutation } from '../../src/store/mutation.js';
 import { Store } from '../../src/store/store.js';
 import { clock } from '../support/closed-loop.js';
+import { BadOption, positiveOf } from '../support/flags.js';
 import { printReport } from '../support/report.js';
 
 /**
@@ -52,19 +54,6 @@ const ALL: readonly Case[] = [100, 1024, 10_240].flatMap((valueBytes) =>
     [1, 64, 256, 1024].map((inFlight) => ({ operation, valueBytes, inFlight })),
   ),
 );
-
-const flags = process.argv.slice(2);
-const rounds = Number(flagValue('--rounds') ?? 3);
-const only = flagValue('--only');
-const CASES = ALL.filter(
-  ({ operation, valueBytes, inFlight }) =>
-    only === undefined || `${operation}/${valueBytes}/${inFlight}`.startsWith(only),
-);
-
-function flagValue(name: string): string | undefined {
-  const at = flags.indexOf(name);
-  return at < 0 ? undefined : flags[at + 1];
-}
 
 /** Generates and times operations on a new store. */
 export class Bench {
@@ -163,7 +152,7 @@ function countOf({ inFlight: width, valueBytes }: Case): number {
   return Math.min(width === 1 ? 500 : 60_000, Math.floor(ROUND_BYTES / valueBytes));
 }
 
-async function measure(cases: readonly Case[]): Promise<(Case & Round)[]> {
+async function measure(cases: readonly Case[], rounds: number): Promise<(Case & Round)[]> {
   const path = await mkdtemp(join(tmpdir(), 'kv-bench-store-'));
   const disk = new LevelDisk(path);
   const readiness = {
@@ -197,10 +186,28 @@ async function measure(cases: readonly Case[]): Promise<(Case & Round)[]> {
 }
 
 /** Measures all cases, or those named by --only, and prints them. */
-export async function run({ json }: { readonly json: boolean }): Promise<void> {
+async function run(): Promise<void> {
+  const { values: flags } = parseArgs({
+    options: {
+      rounds: { type: 'string', default: '3' },
+      only: { type: 'string', default: '' },
+      json: { type: 'boolean', default: false },
+    },
+  });
+  const rounds = positiveOf('--rounds', flags.rounds);
+  const cases = ALL.filter(({ operation, valueBytes, inFlight }) =>
+    `${operation}/${valueBytes}/${inFlight}`.startsWith(flags.only),
+  );
+  if (cases.length === 0) throw new BadOption(`--only "${flags.only}" matches no case`);
+  const { json } = flags;
   const results: (Case & Round)[] = [];
-  for (const valueBytes of new Set(CASES.map((each) => each.valueBytes)))
-    results.push(...(await measure(CASES.filter((each) => each.valueBytes === valueBytes))));
+  for (const valueBytes of new Set(cases.map((each) => each.valueBytes)))
+    results.push(
+      ...(await measure(
+        cases.filter((each) => each.valueBytes === valueBytes),
+        rounds,
+      )),
+    );
   const rows = results.map(({ operation, valueBytes, inFlight, ...round }) => ({
     operation,
     valueBytes,
@@ -215,5 +222,4 @@ export async function run({ json }: { readonly json: boolean }): Promise<void> {
   printReport('the store alone, every put synced', json ? results : rows, { json });
 }
 
-if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href)
-  await run({ json: flags.includes('--json') });
+if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) await run();

@@ -3,7 +3,7 @@ import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { BACKUP_LIMITS } from '../../../src/core/backup/backup-spec.js';
-import { numberOf, positiveOf, sizeOf } from '../../support/flags.js';
+import { BadOption, numberOf, positiveOf, sizeOf } from '../../support/flags.js';
 
 const text = (value: string | number) => ({ type: 'string', default: String(value) }) as const;
 
@@ -42,13 +42,13 @@ export function parseOptions(args: string[], knownCases: readonly string[]) {
   const cases = flags.case.split(',');
   const unknown = cases.find((name) => !knownCases.includes(name));
   if (unknown !== undefined)
-    throw new Error(`unknown case "${unknown}"; choose from ${knownCases.join(',')}`);
+    throw new BadOption(`unknown case "${unknown}"; choose from ${knownCases.join(',')}`);
   // These two are compared with it.
   if (cases.includes('idle') || cases.includes('restart')) cases.push('steady');
   if (!existsSync(resolve(flags.build, 'dist')))
-    throw new Error(`${flags.build} is not a built checkout; run npm run build there`);
+    throw new BadOption(`${flags.build} is not a built checkout; run npm run build there`);
   const [writes, reads] = [numberOf('--writes', flags.writes), numberOf('--reads', flags.reads)];
-  if (writes + reads === 0) throw new Error('--writes or --reads must be above 0');
+  if (writes + reads === 0) throw new BadOption('--writes or --reads must be above 0');
   const rounds = Math.max(1, Math.round((60 * positive('minutes')) / positive('round')));
   const valueBytes = sizeOf('--size', flags.size);
   return {
