@@ -9,9 +9,24 @@ import type { StatusView } from '../../../src/core/views/status-views.js';
 import { spawnNode, whenReady, type RealNode } from './real-node.js';
 import type { Stage } from './stage.js';
 import type { StagedProcess } from './staged-process.js';
+import { unusedAddress } from './unused-address.js';
 
 const TICK_MS = 100;
 const POLL_MS = 250;
+const ANY_PORT = '127.0.0.1:0';
+
+/** Chooses a node's ports for it, so that they are still free when it returns from a stop. */
+async function withKeptPorts(flags: readonly string[]): Promise<readonly string[]> {
+  const listen = flags.includes('--listen') ? flags[flags.indexOf('--listen') + 1] : ANY_PORT;
+  if (listen?.startsWith('127.0.0.1:') !== true) return flags;
+  const missing = ['--listen', '--peer-listen', '--http-listen'].filter(
+    (flag) => !flags.includes(flag),
+  );
+  const all = [...flags, ...missing.flatMap((flag) => [flag, ANY_PORT])];
+  return await Promise.all(
+    all.map(async (word) => (word === ANY_PORT ? await unusedAddress() : word)),
+  );
+}
 
 /** Node processes of one cluster, by name: n1, n2 ... */
 export class RealCluster {
@@ -55,7 +70,7 @@ export class RealCluster {
     extra: readonly string[] = [],
     launcher?: string,
   ): Promise<RealNode> {
-    const flags = [...this.#flags, ...extra];
+    const flags = await withKeptPorts([...this.#flags, ...extra]);
     return await this.adopt(name, spawnNode(this.#stage, name, { flags, launcher }));
   }
 
@@ -65,7 +80,9 @@ export class RealCluster {
     const { listen, peer, http, redis } = ready;
     const addresses = ['--listen', listen, '--peer-listen', peer, '--http-listen', http];
     if (redis !== undefined) addresses.push('--redis-listen', redis);
-    const flags = [...this.#flags, ...addresses, ...extra];
+    const at = this.#flags.indexOf('--redis-listen');
+    const shared = at < 0 ? this.#flags : this.#flags.toSpliced(at, 2);
+    const flags = [...shared, ...addresses, ...extra];
     const process = spawnNode(this.#stage, name, { flags, launcher });
     this.#nodes.set(name, { process, ready: { ...ready, pid: process.pid }, client });
     return process;

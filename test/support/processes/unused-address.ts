@@ -1,5 +1,6 @@
 import { randomInt } from 'node:crypto';
-import { createServer, type AddressInfo } from 'node:net';
+import { once } from 'node:events';
+import { connect, createServer, type AddressInfo } from 'node:net';
 
 /**
  * Returns a loopback host of its own for a node that must return to its address. On 127.0.0.1, any
@@ -10,12 +11,19 @@ export function ownHost(): string {
   return `127.${randomInt(1, 255)}.${randomInt(256)}.${randomInt(1, 255)}`;
 }
 
-/** Returns a loopback address with no listener, by binding a free port and releasing it. */
+/**
+ * Returns a loopback address with no listener. A server may listen there, also after a restart.
+ *
+ * An idle connection holds the port until this process ends. Otherwise the system could give it to
+ * any other socket, such as one of a test that runs at the same time.
+ */
 export async function unusedAddress(): Promise<string> {
-  const server = createServer();
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  const server = createServer((socket) => socket.unref()).listen(0, '127.0.0.1');
+  await once(server, 'listening');
   // A TCP server always has an AddressInfo.
   const { port } = server.address() as AddressInfo;
-  await new Promise((resolve) => server.close(resolve));
+  connect(port, '127.0.0.1').unref();
+  await once(server, 'connection');
+  server.close();
   return `127.0.0.1:${port}`;
 }
