@@ -10,7 +10,6 @@ import type { ClusterProbe } from './supervisor.js';
 
 const REQUEST_TIMEOUT_MS = 2_000;
 const PAUSE_MS = 100;
-const FIRST_WRITE_MS = 30_000;
 
 /** Queries the nodes of the local cluster in `dir` over gRPC. */
 export const clusterProbe = (dir: string): ClusterProbe => ({
@@ -44,22 +43,6 @@ export const clusterProbe = (dir: string): ClusterProbe => ({
     throw last instanceof KvError ? last : notAgreed(last, { timeoutMs, hints });
   },
 });
-
-/**
- * Makes the first write of a new cluster, which waits for a vote, so that the user's does not. It
- * is a deletion, which leaves no key behind. Returns whether the cluster was new.
- * @throws KvError
- */
-export async function makeFirstWrite(dir: string, endpoints: readonly string[]): Promise<boolean> {
-  const client = clientOf(dir, endpoints);
-  try {
-    if ((await client.describe()).opened) return false;
-    await client.delete('kv-dev-first-write', { level: 'all', timeoutMs: FIRST_WRITE_MS });
-    return true;
-  } finally {
-    client.close();
-  }
-}
 
 function clientOf(dir: string, endpoints: readonly string[]): ReturnType<typeof connect> {
   const addresses = endpoints.flatMap((text) => {

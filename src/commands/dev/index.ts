@@ -3,7 +3,7 @@ import { Flags } from '@oclif/core';
 import { BaseCommand } from '../../cli/base-command.js';
 import { hasTerminal, openDashboard } from '../../cli/cluster/open-dashboard.js';
 import { renderStatus } from '../../cli/cluster/render-status.js';
-import { clusterProbe, makeFirstWrite } from '../../cli/dev/cluster-probe.js';
+import { clusterProbe } from '../../cli/dev/cluster-probe.js';
 import { callSupervisor } from '../../cli/dev/control-socket.js';
 import { requireSecure } from '../../cli/dev/dev-certificates.js';
 import { clusterDir, noteFresh, UP_FLAGS } from '../../cli/dev/dev-calls.js';
@@ -19,6 +19,7 @@ import { adviceLines } from '../../cli/output/lines.js';
 import { statusFacts } from '../../cli/output/results.js';
 import { loadTls } from '../../cli/security/load-login.js';
 import { asKvError } from '../../core/errors.js';
+import type { StatusView } from '../../core/views/status-views.js';
 import { leaveClusterWorker } from '../../host/supervised.js';
 import { boundOutputs } from '../../host/bounded-output.js';
 
@@ -66,8 +67,6 @@ If the local cluster is already running, this command opens its dashboard and le
 
   /** Undefined unless this process runs the cluster. */
   #supervisor: Supervisor | undefined;
-  /** Whether the cluster had no data when it started. */
-  #isNew = false;
 
   async run(): Promise<void> {
     await leaveClusterWorker();
@@ -117,7 +116,6 @@ If the local cluster is already running, this command opens its dashboard and le
     await this.note(`starting a local cluster in ${wanted.dir}`);
     try {
       await supervisor.start();
-      this.#isNew = await makeFirstWrite(wanted.dir, supervisor.endpoints());
       if (signal.aborted) return;
       await this.#noteAddresses(supervisor.state());
       await this.#show(supervisor, wanted, signal);
@@ -167,9 +165,10 @@ If the local cluster is already running, this command opens its dashboard and le
     return dashboard && !this.wantsJson && (await hasTerminal());
   }
 
-  async #printStatus({ dir, nodes }: DevState): Promise<void> {
+  async #printStatus({ dir, nodes }: DevState): Promise<StatusView> {
     const status = await clusterProbe(dir).status(nodes.map(({ listen }) => listen));
     await this.print({ ...statusFacts(status), text: (options) => renderStatus(status, options) });
+    return status;
   }
 
   /** Shows the cluster until the user quits or the signal aborts. */
@@ -187,9 +186,9 @@ If the local cluster is already running, this command opens its dashboard and le
       return;
     }
     const state = supervisor.state();
-    await this.#printStatus(state);
+    const status = await this.#printStatus(state);
     // If the cluster already has data, the example could overwrite a real key.
-    const first = this.#isNew ? ['npx kv put hello world', 'npx kv get hello'] : [];
+    const first = status.opened ? [] : ['npx kv put hello world', 'npx kv get hello'];
     const secure = isSecure(state.dir) ? ['npx kv security status', 'npx kv user list'] : [];
     const next = [...first, 'npx kv status', ...secure, 'npx kv dashboard'];
     const commands = next.map((command) => nodesHint(state, command));

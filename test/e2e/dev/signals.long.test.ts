@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { startNode } from '../../support/processes/real-node.js';
 import { Stage, type CommandEnd } from '../../support/processes/stage.js';
 import { isAlive, type StagedProcess } from '../../support/processes/staged-process.js';
 import { endLocalCluster, gone, processesOf, recordedState } from './local-cluster.js';
@@ -26,6 +27,18 @@ async function serving(process: StagedProcess): Promise<readonly number[]> {
   return pids;
 }
 
+it('a node that starts beside a new kv dev joins by itself, and kv node join succeeds', async () => {
+  await serving(stage.kv(['dev', '-n', '2', '--dir', dir]));
+  const seed = recordedState(dir).nodes[0]!.listen;
+  await startNode(stage, 'extra', ['--join', seed]);
+  const { document } = await stage.json(['node', 'list', '-e', seed]);
+  expect(document.result['nodes']).toContainEqual(
+    expect.objectContaining({ name: 'extra', membership: 'normal' }),
+  );
+  for (const words of [['extra'], ['extra', '--yes', '--detach'], ['--host', 'extra', '--json']])
+    expect(await stage.command(['node', 'join', ...words, '-e', seed])).toMatchObject({ code: 0 });
+});
+
 // Skip the lifecycle scripts, which would rebuild. The tests use the existing build.
 const START = ['npm', 'start', '--silent', '--ignore-scripts', '--', '-n', '2'];
 
@@ -40,8 +53,6 @@ describe.each(['kv dev', 'npm start'] as const)('%s', (program) => {
     const pids = await serving(process);
     // Standard output may arrive after standard error, even if it was written first.
     await expect.poll(() => process.stdout).toMatch(/^dev {2}HEALTHY {3}2 nodes: 2 up/);
-    // The vote that a first write needs has already happened.
-    expect(process.stdout).not.toContain('no data yet');
     expect(process.stderr).toContain('try: npx kv put hello world');
     await expectEnd(process, { signal: 'SIGTERM', pids });
   });
