@@ -94,7 +94,7 @@ Before --mend, or the first copy, overwrites or deletes a value, it saves it in 
   #cursorFile = new CursorFile(undefined);
   #isFollowing = false;
   #undoFile: UndoFile | undefined;
-  #importCommand = (file: string): string => file;
+  #importCommand = (files: readonly string[]): string => files.join(' ');
   #progress: ProgressLine | undefined;
 
   /** A mirror that follows may outlive the endpoints of both sides, so it uses all members. */
@@ -145,9 +145,10 @@ Before --mend, or the first copy, overwrites or deletes a value, it saves it in 
       name: `kv-undo-${targetName(flags)}-${time.replace('T', '-')}${share}.jsonl`,
       cursorPath: flags['cursor-file'],
       env: process.env,
-      onCreated: async (path) => {
+      onCreated: async (path, full) => {
         await this.#progress?.end();
-        await this.note(cleanText(`saving overwritten and deleted values in ${path}`));
+        const why = full === undefined ? '' : `, because ${full} takes no more`;
+        await this.note(cleanText(`saving overwritten and deleted values in ${path}${why}`));
       },
       onNoPlace: async (message) => {
         await this.#progress?.end();
@@ -160,7 +161,8 @@ Before --mend, or the first copy, overwrites or deletes a value, it saves it in 
   /** What has been saved, with the command that puts it back. */
   #undo() {
     const saved = this.#undoFile?.saved;
-    return saved && { ...saved, command: this.#importCommand(saved.file) };
+    // An import keeps its progress beside its first file, and only the newest has room there.
+    return saved && { ...saved, command: this.#importCommand(saved.files.toReversed()) };
   }
 
   #undoLine(): string {
@@ -335,7 +337,7 @@ Before --mend, or the first copy, overwrites or deletes a value, it saves it in 
       { endpoint: flags.to, context: flags['to-context'] },
       env,
     );
-    this.#importCommand = (file) => importCommand(file, flags, flags['to-context'] ?? context);
+    this.#importCommand = (files) => importCommand(files, flags, flags['to-context'] ?? context);
     const [{ connect }, { loadLogin }] = await Promise.all([
       import('../cli/connect.js'),
       import('../cli/security/load-login.js'),
@@ -361,10 +363,14 @@ function targetName(flags: MirrorFlags): string {
 }
 
 /** Spells an import that reaches the target as the mirror does, and keeps each value's expiry. */
-function importCommand(file: string, flags: MirrorFlags, context: string | undefined): string {
+function importCommand(
+  files: readonly string[],
+  flags: MirrorFlags,
+  context: string | undefined,
+): string {
   const { to: endpoint, consistency } = flags;
   const target = flagWords({ namespace: targetName(flags), endpoint, context, consistency });
-  const words = ['kv', 'import', file, ...target, '--no-default-ttl'].map(shellQuote);
+  const words = ['kv', 'import', ...files, ...target, '--no-default-ttl'].map(shellQuote);
   // An import would use the source's login. An empty variable counts as unset.
   const logins = Object.keys(process.env).filter(
     (name) =>

@@ -1,4 +1,4 @@
-import { access, constants, open, rm, stat, type FileHandle } from 'node:fs/promises';
+import { access, constants, open, rm, stat, statfs, type FileHandle } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { badUsage } from '../../core/errors.js';
 import { stateDir } from '../../host/dev-state.js';
@@ -15,6 +15,9 @@ const ADVICE = 'choose another place with --undo-file, or go without one with --
 
 const NO_UNDO = 'this run cannot be undone; name a writable place with --undo-file';
 
+/** What a default file leaves free on its disk, where the mirror may have to save its cursor. */
+const CURSOR_ROOM_BYTES = 64 * 1024;
+
 interface UndoOptions {
   /** The file that the user has named. It has no fallback. */
   readonly path: string | undefined;
@@ -22,21 +25,31 @@ interface UndoOptions {
   readonly name: string;
   readonly cursorPath: string | undefined;
   readonly env: Variables;
-  readonly onCreated: (path: string) => Promise<void>;
+  /** `full` is the file that took no more records, if this one continues it. */
+  readonly onCreated: (path: string, full: string | undefined) => Promise<void>;
   /** Called once if no default place can be written. Scripts on such a machine must keep working. */
   readonly onNoPlace: (problem: string) => Promise<void>;
 }
 
+interface OpenFile {
+  readonly path: string;
+  readonly handle: FileHandle;
+  sizeBytes: number;
+}
+
 /**
  * Keeps the values that a mirror overwrites or deletes, as records that `kv import` reads. The first
- * of them creates the file, under a name that nothing else has.
+ * of them creates the file, under a name that nothing else has. If a default place fills up, the
+ * records go on in the next one.
  */
 export class UndoFile {
   readonly #options: UndoOptions;
   readonly #waiting: KeyRecord[] = [];
-  #file: { readonly path: string; readonly handle: FileHandle } | undefined;
+  /** The places that have not been tried yet. */
+  readonly #places: (() => Promise<string>)[];
+  readonly #paths: string[] = [];
+  #file: OpenFile | undefined;
   #records = 0;
-  #sizeBytes = 0;
   #flushed = Promise.resolve();
   #isClosed = false;
   #hasNoPlace = false;
@@ -58,11 +71,13 @@ export class UndoFile {
 
   private constructor(options: UndoOptions) {
     this.#options = options;
+    this.#places = placesOf(options);
   }
 
   /** What is on the disk. Undefined until a record is. */
-  get saved(): { readonly file: string; readonly keys: number } | undefined {
-    return this.#file && { file: this.#file.path, keys: this.#records };
+  get saved() {
+    const [file] = this.#paths;
+    return file === undefined ? undefined : { file, files: [...this.#paths], keys: this.#records };
   }
 
   /**
@@ -85,50 +100,43 @@ export class UndoFile {
 
   async #flush(records: readonly KeyRecord[]): Promise<void> {
     if (this.#hasNoPlace) return;
-    if (this.#file === undefined) {
-      await this.#begin(records);
-      return;
-    }
-    const { path, handle } = this.#file;
-    try {
-      await this.#append(handle, records);
-    } catch (cause) {
-      const failure = fileError(`write ${path}`, cause, ADVICE);
+    const file = this.#file;
+    const failures: unknown[] = [];
+    if (file !== undefined) {
+      try {
+        await this.#append(file, records);
+        return;
+      } catch (error) {
+        failures.push(error);
+      }
+      this.#file = undefined;
       // Half a line would make an import of the file report an error.
-      await handle.truncate(this.#sizeBytes).catch(() => Promise.reject(failure));
-      throw failure;
+      await file.handle
+        .truncate(file.sizeBytes)
+        .finally(() => file.handle.close())
+        .catch((error: unknown) => failures.push(error));
     }
+    await this.#begin(records, failures);
   }
 
-  /** Takes the first place that stores the records, which a full disk does not. */
-  async #begin(records: readonly KeyRecord[]): Promise<void> {
-    const failures: unknown[] = [];
-    for (const place of this.#places()) {
+  /** Takes the next place that stores the records, which a full disk does not. */
+  async #begin(records: readonly KeyRecord[], failures: unknown[]): Promise<void> {
+    for (let place; (place = this.#places.shift()) !== undefined;) {
       this.#file = await this.#create(place, records).catch(
         (error: unknown) => void failures.push(error),
       );
       if (this.#file === undefined) continue;
-      await this.#options.onCreated(this.#file.path);
+      this.#paths.push(this.#file.path);
+      await this.#options.onCreated(this.#file.path, this.#paths.at(-2));
       return;
     }
     const { path, onNoPlace } = this.#options;
-    if (path !== undefined) throw fileError(`write ${path}`, failures[0], ADVICE);
+    const [begun] = this.#paths;
+    if (path !== undefined) throw fileError(`write ${begun ?? path}`, failures[0], ADVICE);
     this.#hasNoPlace = true;
     const what = 'write an undo file in the working directory or the state directory';
-    await onNoPlace(fileError(what, failures[0], NO_UNDO).message);
-  }
-
-  /** Each place is looked up only if it is needed, because a process may have no home. */
-  #places(): readonly (() => Promise<string>)[] {
-    const { path, name, cursorPath, env } = this.#options;
-    if (path !== undefined) return [async () => resolve(path)];
-    const inState = async (): Promise<string> => {
-      await makePrivateDirectory(stateDir(env), trySyncDirectory);
-      return join(stateDir(env), name);
-    };
-    const places = [async () => resolve(name), inState];
-    if (cursorPath !== undefined) places.push(async () => resolve(dirname(cursorPath), name));
-    return places;
+    const effect = begun === undefined ? NO_UNDO : `the rest of ${NO_UNDO}`;
+    await onNoPlace(fileError(what, failures[0], effect).message);
   }
 
   async #create(place: () => Promise<string>, records: readonly KeyRecord[]) {
@@ -139,8 +147,9 @@ export class UndoFile {
       if (handle === undefined) continue;
       try {
         await trySyncDirectory(dirname(path));
-        await this.#append(handle, records);
-        return { path, handle };
+        const file = { path, handle, sizeBytes: 0 };
+        await this.#append(file, records);
+        return file;
       } catch (error) {
         await handle.close().finally(() => rm(path, { force: true }));
         throw error;
@@ -150,15 +159,35 @@ export class UndoFile {
   }
 
   /** Encodes one record at a time, because an escaped value can have six times its size. */
-  async #append(handle: FileHandle, records: readonly KeyRecord[]): Promise<void> {
+  async #append(file: OpenFile, records: readonly KeyRecord[]): Promise<void> {
+    const { path, cursorPath } = this.#options;
     let bytes = 0;
     for (const record of records) {
       const line = Buffer.from(exportWriter('jsonl').records([record], false));
-      await handle.appendFile(line);
+      await file.handle.appendFile(line);
       bytes += line.length;
     }
-    await handle.datasync();
-    this.#sizeBytes += bytes;
+    await file.handle.datasync();
+    if (path === undefined && cursorPath !== undefined) await requireCursorRoom(file.path);
+    file.sizeBytes += bytes;
     this.#records += records.length;
   }
+}
+
+/** Each place is looked up only if it is needed, because a process may have no home. */
+function placesOf({ path, name, cursorPath, env }: UndoOptions): (() => Promise<string>)[] {
+  if (path !== undefined) return [async () => resolve(path)];
+  const inState = async (): Promise<string> => {
+    await makePrivateDirectory(stateDir(env), trySyncDirectory);
+    return join(stateDir(env), name);
+  };
+  const places = [async () => resolve(name), inState];
+  if (cursorPath !== undefined) places.push(async () => resolve(dirname(cursorPath), name));
+  return places;
+}
+
+async function requireCursorRoom(path: string): Promise<void> {
+  const { blocks, bavail, bsize } = await statfs(path);
+  // Some network file systems report no size.
+  if (blocks > 0 && bavail * bsize < CURSOR_ROOM_BYTES) throw new Error('the disk is almost full');
 }

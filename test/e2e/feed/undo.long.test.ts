@@ -11,6 +11,7 @@ import { toHex } from '../../../src/stdx/bytes.js';
 import { shellWords } from '../../../src/stdx/shell-words.js';
 import { RealCluster } from '../../support/processes/real-cluster.js';
 import { Stage } from '../../support/processes/stage.js';
+import { ROOT } from '../../support/processes/staged-process.js';
 import { collect } from '../../support/scan/scan-cluster.js';
 
 const DAY_MS = 86_400_000;
@@ -121,6 +122,45 @@ it('a mend falls back to the state directory', async () => {
   const { undo } = (JSON.parse(stdout) as { result: { undo: { file: string } } }).result;
   expect(undo).toMatchObject({ keys: 1, command: expect.stringContaining(undo.file) as string });
   expect(dirname(undo.file)).toBe(join(env.XDG_STATE_HOME, 'kv'));
+});
+
+/** Mends `keys` extra values of 1 KB with files that cannot grow beyond 256 KiB. */
+async function mendWithSmallFiles(keys: number, flags: string) {
+  const { source, target: namespace, cwd, words } = await pair();
+  const entries = Array.from({ length: keys }, (_, i) => [`x${i}`, 'v'.repeat(1000)] as const);
+  await client.putMany(entries, { namespace });
+  const before = await contentOf(namespace);
+  const kv = [process.execPath, join(ROOT, 'bin/run.js'), ...words(`--mend ${flags}`)];
+  const run = stage.run(['sh', '-c', 'ulimit -f 512 && exec "$@"', 'sh', ...kv], { cwd });
+  const { code } = await run.ended;
+  return { code, run, source, namespace, cwd, before };
+}
+
+it('a mend whose undo file fills up goes on in the next place, and names both files', async () => {
+  const { code, run, source, namespace, cwd, before } = await mendWithSmallFiles(330, '--json');
+  expect([code, await contentOf(namespace)]).toEqual([0, await contentOf(source)]);
+  const { undo } = (
+    JSON.parse(run.stdout) as {
+      result: { undo: { file: string; files: string[]; keys: number; command: string } };
+    }
+  ).result;
+  expect(undo.files.map(dirname)).toEqual([cwd, join(stage.dir, 'kv')]);
+  expect(undo).toMatchObject({ file: undo.files[0], keys: 331 });
+  await undoBy(`run: ${undo.command}\n`);
+  expect(await contentOf(namespace)).toEqual(before);
+});
+
+it('a mend that fills all default places warns, also with -q, and finishes', async () => {
+  const { code, run, source, namespace } = await mendWithSmallFiles(800, '-q');
+  expect([code, await contentOf(namespace)]).toEqual([0, await contentOf(source)]);
+  expect(run.stderr).toMatch(/the rest of this run cannot be undone[^]*run: kv import /);
+});
+
+it('a mend whose named undo file fills up stops, and loses no value', async () => {
+  const { code, run, namespace, before } = await mendWithSmallFiles(330, '--undo-file u');
+  expect(code).toBe(74);
+  await undoBy(run.stderr);
+  expect(await contentOf(namespace)).toEqual(before);
 });
 
 it.each(['SIGINT', 'SIGKILL'] as const)('a mend loses no value at %s', async (signal) => {

@@ -37,7 +37,7 @@ it('has each record in a private file when its save resolves', async () => {
   };
   await Promise.all(['a', 'b', 'c'].map(saveInTurn));
   await undo.close();
-  expect(undo.saved).toEqual({ file: path, keys: 6 });
+  expect(undo.saved).toEqual({ file: path, files: [path], keys: 6 });
   expect(statSync(path).mode & 0o777).toBe(0o600);
   await expect(undo.save(record('late'))).rejects.toMatchObject({ code: 'KV_IO_FAILED' });
 });
