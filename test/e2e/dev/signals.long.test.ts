@@ -32,9 +32,8 @@ it('a node that starts beside a new kv dev joins by itself, and kv node join suc
   const seed = recordedState(dir).nodes[0]!.listen;
   await startNode(stage, 'extra', ['--join', seed]);
   const { document } = await stage.json(['node', 'list', '-e', seed]);
-  expect(document.result['nodes']).toContainEqual(
-    expect.objectContaining({ name: 'extra', membership: 'normal' }),
-  );
+  const { nodes } = document.result as { nodes: unknown[] };
+  expect(nodes).toContainEqual(expect.objectContaining({ name: 'extra', membership: 'normal' }));
   for (const words of [['extra'], ['extra', '--yes', '--detach'], ['--host', 'extra', '--json']])
     expect(await stage.command(['node', 'join', ...words, '-e', seed])).toMatchObject({ code: 0 });
 });
