@@ -17,7 +17,7 @@ const FOLDERS = {
     'wire',
   ],
   faults: ['availability', 'soak', 'latency', 'paused'],
-  storage: ['store', 'space', 'compression', 'expiry', 'backlogs', 'scale', 'life'],
+  storage: ['store', 'space', 'compression', 'expiry', 'churn', 'backlogs', 'scale', 'life'],
   movement: ['refill', 'beside', 'repair', 'restore-by-node'],
   ring: ['allocation', 'many-nodes'],
   size: ['size'],

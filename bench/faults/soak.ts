@@ -11,6 +11,7 @@ import { clock } from '../support/closed-loop.js';
 import { DataSet } from '../support/data-set.js';
 import { startRealCluster } from '../support/real-cluster.js';
 import { printReport } from '../support/report.js';
+import { rounded, trendRow } from '../support/trends.js';
 import { optionsOf, type Options } from './soak/options.js';
 import { Upkeep } from './soak/upkeep.js';
 import { problemsOf, trendsOf, type Sample } from './soak/verdict.js';
@@ -57,8 +58,6 @@ function print(line: string): void {
 function report(problem: string): void {
   if (++reports <= REPORTS_MAX) print(problem);
 }
-
-const rounded = (value: number): number => Math.round(10 * value) / 10;
 
 function sampleOf(seconds: number, calls: Tally): Sample {
   return {
@@ -184,14 +183,7 @@ const counts = {
   repairs: upkeep.repairs,
 };
 const problems = problemsOf(trends, counts);
-const rows = trends.map(({ series, thirdQuarter, lastQuarter, limit, isLevel }) => ({
-  series,
-  thirdQuarter: rounded(thirdQuarter),
-  lastQuarter: rounded(lastQuarter),
-  limit: rounded(limit),
-  level: isLevel ? 'yes' : 'NO',
-}));
-printReport('the last half of the run', rows, options);
+printReport('the last half of the run', trends.map(trendRow), options);
 const modes = options.modes.map((mode) => ({
   mode,
   writeP99Ms: rounded(workload.byMode.of(`${mode} write`).percentile(99)),

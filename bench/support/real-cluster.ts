@@ -33,6 +33,8 @@ export interface RealCluster {
   kv(...words: readonly string[]): Promise<string>;
   /** Returns a metric without labels, from each node that runs. */
   metric(name: string): Promise<number[]>;
+  /** Returns the sum of a metric's series, from each node that runs. It is NaN without a series. */
+  metricSums(name: string): Promise<number[]>;
   /** Starts another node, which is staged to join. */
   add(name: string): Promise<void>;
   /** Signals a node and waits for it to exit. */
@@ -98,6 +100,7 @@ export async function startRealCluster(
     directoryOf: (name) => join(dir, name),
     kv: (...words) => outputOf(stage.kv([...words, '-e', nodes.endpoints()])),
     metric: (name) => Promise.all(nodes.running().map(({ ready }) => metricOf(ready.http, name))),
+    metricSums: (name) => Promise.all(nodes.running().map(({ ready }) => sumOf(ready.http, name))),
     add,
     kill: async (name, signal) => {
       await nodes.node(name).process.stop(signal);
@@ -117,9 +120,19 @@ async function outputOf(command: StagedProcess): Promise<string> {
   throw new Error(`a command failed: ${command.stdout}${command.stderr}`);
 }
 
-async function metricOf(address: string, name: string): Promise<number> {
+async function metricLines(address: string): Promise<readonly string[]> {
   const reply = await fetch(`http://${address}/metrics`, { signal: AbortSignal.timeout(30_000) });
-  const line = (await reply.text()).split('\n').find((one) => one.startsWith(`${name} `));
+  return (await reply.text()).split('\n');
+}
+
+async function sumOf(address: string, name: string): Promise<number> {
+  const lines = (await metricLines(address)).filter((one) => one.startsWith(`${name}{`));
+  if (lines.length === 0) return NaN;
+  return lines.reduce((sum, line) => sum + Number(line.slice(line.lastIndexOf(' '))), 0);
+}
+
+async function metricOf(address: string, name: string): Promise<number> {
+  const line = (await metricLines(address)).find((one) => one.startsWith(`${name} `));
   if (line === undefined) throw new Error(`${address} has no metric ${name}`);
   return Number(line.slice(name.length));
 }

@@ -50,7 +50,16 @@ export function threadMeter(pids: readonly number[], name: RegExp): () => number
 
 /** Total bytes that the processes read from disk, not from the page cache. */
 export function diskReadBytes(pids: readonly number[]): number {
-  const of = (pid: number) => /^read_bytes: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, 'utf8'));
+  return ioBytes(pids, /^read_bytes: (\d+)/m);
+}
+
+/** Total bytes that the processes wrote to disk, in whole pages. */
+export function diskWrittenBytes(pids: readonly number[]): number {
+  return ioBytes(pids, /^write_bytes: (\d+)/m);
+}
+
+function ioBytes(pids: readonly number[], line: RegExp): number {
+  const of = (pid: number) => line.exec(readFileSync(`/proc/${pid}/io`, 'utf8'));
   return pids.reduce((sum, pid) => sum + Number(of(pid)?.[1]), 0);
 }
 

@@ -1,3 +1,5 @@
+import { mean, median, SPACE, trendOf, type Rule, type Trend } from '../../support/trends.js';
+
 /** What one node uses at one moment. */
 interface NodeSample {
   readonly name: string;
@@ -15,43 +17,18 @@ export interface Sample {
   readonly readP99Ms: number;
 }
 
-/** How a series may rise and still count as level: by a share, or by an amount if that is more. */
-interface Rule {
-  readonly share: number;
-  readonly amount: number;
-  readonly summary: (values: readonly number[]) => number;
-}
-
-const mean = (values: readonly number[]): number =>
-  values.reduce((sum, one) => sum + one, 0) / values.length;
-const median = (values: readonly number[]): number =>
-  values.toSorted((a, b) => a - b)[Math.floor(values.length / 2)] ?? NaN;
-
-/** Means, because collectors and retention make these rise and fall in cycles. */
-const SPACE: Rule = { share: 0.1, amount: 0, summary: mean };
 const DESCRIPTORS: Rule = { share: 0.05, amount: 4, summary: mean };
 /** A median and a wide margin, because a shared machine's own speed varies. */
 const LATENCY: Rule = { share: 0.5, amount: 2, summary: median };
 
-export interface Trend {
-  readonly series: string;
-  readonly thirdQuarter: number;
-  readonly lastQuarter: number;
-  readonly limit: number;
-  readonly isLevel: boolean;
-}
-
-/** Compares the last quarter of a run with its third. A quarter without samples is not level. */
+/** Returns the trend of every series that must be level. */
 export function trendsOf(samples: readonly Sample[]): readonly Trend[] {
-  const end = samples.at(-1)?.seconds ?? 0;
-  const quarter = (number: number): readonly Sample[] =>
-    samples.filter(({ seconds }) => Math.ceil((4 * seconds) / end) === number);
-  const trend = (series: string, rule: Rule, valueOf: (one: Sample) => number): Trend => {
-    const thirdQuarter = rule.summary(quarter(3).map(valueOf));
-    const lastQuarter = rule.summary(quarter(4).map(valueOf));
-    const limit = thirdQuarter + Math.max(rule.share * thirdQuarter, rule.amount);
-    return { series, thirdQuarter, lastQuarter, limit, isLevel: lastQuarter <= limit };
-  };
+  const trend = (series: string, rule: Rule, valueOf: (one: Sample) => number): Trend =>
+    trendOf(
+      series,
+      rule,
+      samples.map((one) => ({ seconds: one.seconds, value: valueOf(one) })),
+    );
   const ofNodes = (field: Exclude<keyof NodeSample, 'name'>, rule: Rule): readonly Trend[] =>
     (samples[0]?.nodes ?? []).map(({ name }, at) =>
       trend(`${name} ${field}`, rule, ({ nodes }) => nodes[at]?.[field] ?? NaN),

@@ -1,0 +1,50 @@
+import { existsSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { parseArgs } from 'node:util';
+import { parseDuration } from '../../../src/stdx/duration.js';
+import { ROOT } from '../../../test/support/processes/staged-process.js';
+import { numberOf, positiveOf, sizeOf } from '../../support/flags.js';
+
+export type Options = ReturnType<typeof optionsOf>;
+
+/** Parses the options of `churn`, which docs/internals/benchmarking.md describes. */
+export function optionsOf(args: string[]) {
+  const { values } = parseArgs({
+    args,
+    options: {
+      mode: { type: 'string', default: 'lww' },
+      rate: { type: 'string' },
+      minutes: { type: 'string', default: '60' },
+      'control-minutes': { type: 'string', default: '5' },
+      ttl: { type: 'string', default: '1m' },
+      'hint-window': { type: 'string', default: '2m' },
+      size: { type: 'string', default: '300B' },
+      nodes: { type: 'string', default: '3' },
+      build: { type: 'string', default: ROOT },
+      json: { type: 'boolean', default: false },
+    },
+  });
+  if (values.mode !== 'lww' && values.mode !== 'serial')
+    throw new Error(`--mode must be lww or serial, not "${values.mode}"`);
+  const launcher = resolve(values.build, 'bin/run.js');
+  if (!existsSync(launcher))
+    throw new Error(`--build must be a checkout of kv that has been built, not "${values.build}"`);
+  return {
+    isSerial: values.mode === 'serial',
+    rate: values.rate === undefined ? undefined : positiveOf('--rate', values.rate),
+    durationMs: 60_000 * positiveOf('--minutes', values.minutes),
+    controlMs: 60_000 * numberOf('--control-minutes', values['control-minutes']),
+    ttlMs: durationOf('--ttl', values.ttl),
+    hintWindowMs: durationOf('--hint-window', values['hint-window']),
+    valueBytes: sizeOf('--size', values.size),
+    nodes: Math.ceil(positiveOf('--nodes', values.nodes)),
+    launcher,
+    json: values.json,
+  };
+}
+
+function durationOf(name: string, text: string): number {
+  const ms = parseDuration(text);
+  if (ms !== undefined && ms > 0) return ms;
+  throw new Error(`${name} must be a duration such as 2m, not "${text}"`);
+}
