@@ -2718,12 +2718,14 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"rotten","number":11,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.RottenCopies","jsonName":"rotten"},
             {"name":"log","number":12,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.ValueLog","oneofIndex":2,"jsonName":"log","proto3Optional":true},
             {"name":"compression_ratio","number":13,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":3,"jsonName":"compressionRatio","proto3Optional":true},
+            {"name":"tombstones","number":14,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.TombstoneUsage","oneofIndex":4,"jsonName":"tombstones","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_write_amplification"},
             {"name":"_tombstone_share"},
             {"name":"_log"},
             {"name":"_compression_ratio"},
+            {"name":"_tombstones"},
           ],
         },
         {
@@ -2826,9 +2828,15 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"slots_at_zero","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"slotsAtZero"},
             {"name":"floor_ms","number":7,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"floorMs"},
             {"name":"ranges","number":8,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.HeldRange","jsonName":"ranges"},
+            {"name":"expired","number":9,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":1,"jsonName":"expired","proto3Optional":true},
+            {"name":"deletes","number":10,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":2,"jsonName":"deletes","proto3Optional":true},
+            {"name":"bytes","number":11,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":3,"jsonName":"bytes","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_oldest_ms"},
+            {"name":"_expired"},
+            {"name":"_deletes"},
+            {"name":"_bytes"},
           ],
         },
         {
@@ -3393,9 +3401,19 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"keys","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"keys"},
             {"name":"bytes","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"bytes"},
             {"name":"feed_bytes","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":0,"jsonName":"feedBytes","proto3Optional":true},
+            {"name":"tombstones","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.TombstoneUsage","oneofIndex":1,"jsonName":"tombstones","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_feed_bytes"},
+            {"name":"_tombstones"},
+          ],
+        },
+        {
+          name: "TombstoneUsage",
+          field: [
+            {"name":"expired","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"expired"},
+            {"name":"deletes","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"deletes"},
+            {"name":"bytes","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"bytes"},
           ],
         },
       ],

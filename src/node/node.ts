@@ -401,7 +401,8 @@ export class KvNode {
     storage.clearing.start();
     storage.scrubber.start();
     if (options.countsKeys === true)
-      tasks.spawn('key count', () => store.counts.count(store, this.#context, tasks.signal));
+      for (const counts of [store.counts, store.tombstones])
+        tasks.spawn('key count', () => counts.count(store, this.#context, tasks.signal));
     backups?.start();
     if (unfinishedByNode(this.metadata.current()?.metadata) === undefined) return;
     const steps = new RestoreSteps({

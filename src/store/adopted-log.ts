@@ -16,6 +16,7 @@ import { pageIdOfData, pageKey, PAGES } from './hash-tree/tree-keys.js';
 import { encodePage } from './hash-tree/tree-page.js';
 import { stateOperation } from './hash-tree/tree-state.js';
 import { entriesOfRecord } from './indexes/record-indexes.js';
+import { LIVE_KEYS, TOMBSTONES } from './counted-records.js';
 import { KeyCounts } from './key-counts.js';
 import { SAVED_KEY } from './log/own-keys.js';
 import { Progress, type ProgressEnv } from './log/rebuild/progress.js';
@@ -33,6 +34,7 @@ import {
   SCRUB_KEY,
   SCRUB_LOG_KEY,
   seal,
+  TOMBSTONE_COUNTS,
   WRITER_KEY,
 } from './system-keys.js';
 
@@ -41,7 +43,7 @@ type AdoptionParts = Pick<ShardParts, 'env' | 'options'>;
 const BATCH_BYTES = 256 * 1024;
 
 /** State that describes the original node's work, or that corrections would make wrong. */
-const FORGOTTEN = [REPAIR_TIMES, REPAIR_JOBS, KEY_COUNTS, PAGES];
+const FORGOTTEN = [REPAIR_TIMES, REPAIR_JOBS, KEY_COUNTS, TOMBSTONE_COUNTS, PAGES];
 const FORGOTTEN_KEYS = [DOT_SALTS_KEY, SCRUB_KEY, SCRUB_LOG_KEY, PLAN_PROGRESS_KEY];
 
 /**
@@ -90,7 +92,10 @@ async function writeTree(
   };
   const progress = new Progress(env, 'hashing the records');
   const { neededBytes, savedBytes = 0 } = storage.logFigures();
-  const counts = KeyCounts.fromNothing(storage);
+  const counts = [
+    KeyCounts.fromNothing(LIVE_KEYS, storage),
+    KeyCounts.fromNothing(TOMBSTONES, storage),
+  ];
   let doneBytes = 0;
   let scan: PageScan | undefined;
   for await (const entry of storage.iterateHeads(DATA_KEYS)) {
@@ -100,13 +105,15 @@ async function writeTree(
       scan = new PageScan(new PageWatch(id));
       progress.reach(doneBytes, neededBytes + savedBytes);
     }
-    counts.add(entry.key, scan.add(entry), 1);
+    const record = scan.add(entry);
+    for (const one of counts) one.add(entry.key, record, 1);
     doneBytes += entry.key.length + entry.head.length;
   }
   if (scan !== undefined) await write(scan);
   await log.flush();
   const tree = stateOperation({ since: sequence, next: Infinity });
-  await storage.write([tree, ...counts.extraOperations(sequence)], { sync: true });
+  const saved = counts.flatMap((one) => one.extraOperations(sequence));
+  await storage.write([tree, ...saved], { sync: true });
 }
 
 /** Replaces whatever was copied by a store that has lost all its data. @throws KvError */

@@ -1,38 +1,36 @@
 import { expected } from '../core/errors.js';
-import { DATA_KEY_HEADER, DATA_KEYS, namespaceOfData } from '../core/version/data-key.js';
-import { valueBytesOf, type DecodedHead } from '../core/version/record-codec.js';
+import { DATA_KEYS, namespaceOfData } from '../core/version/data-key.js';
+import type { DecodedHead } from '../core/version/record-codec.js';
 import type { NodeEnv } from '../env/env.js';
 import type { BatchOperation, RecordStorage } from '../env/storage.js';
 import { PACE } from '../pacing/pace-limits.js';
 import { Pacer } from '../pacing/pacer.js';
 import { compareBytes, readU48be, writeU48be } from '../stdx/bytes.js';
+import type { Counted } from './counted-records.js';
 import type { TreeStore } from './hash-tree/page-scanner.js';
 import { decodeHead } from './read-many.js';
 import type { Derivation, RecordChange } from './record-change.js';
-import { KEY_COUNTS, keyCountKey, namespaceOfKey, seal, unseal } from './system-keys.js';
+import { countKey, namespaceOfKey, seal, unseal } from './system-keys.js';
 import { pageOf } from './walk.js';
 
 const STEP_RECORDS = 1024;
 const NOTHING: readonly BatchOperation[] = [];
-const POSITION_KEY = KEY_COUNTS.gte;
 /** Bytes of each stored number. */
 const U48 = 6;
 
-interface Tally {
-  keys: number;
-  bytes: number;
-}
+type Tally<Field extends string> = Record<'keys' | Field, number>;
 
 /**
- * Counts a shard's live keys and their bytes by namespace. A slow walk of the index finds the counts
+ * Counts one kind of a shard's records by namespace. A slow walk of the index finds the counts
  * once, and each batch adjusts what the walk has passed.
  *
  * A batch stores the counts that it changed, or else the walk's position, with its sequence number.
  * If the last batch stored neither, as under an older release, the walk starts over.
  */
-export class KeyCounts implements Derivation {
+export class KeyCounts<Field extends string = 'bytes'> implements Derivation {
+  readonly #counted: Counted<Field>;
   readonly #storage: RecordStorage;
-  readonly #tallies = new Map<number, Tally>();
+  readonly #tallies = new Map<number, Tally<Field>>();
   /** The namespaces whose stored counts are out of date. */
   readonly #unsaved = new Set<number>();
   /** The first data key that is not counted yet; undefined once all are. */
@@ -43,31 +41,37 @@ export class KeyCounts implements Derivation {
   /** The changes ahead of the walk that the snapshot of the current step does not show. */
   #missed: RecordChange[] | undefined;
 
-  private constructor(storage: RecordStorage) {
+  private constructor(counted: Counted<Field>, storage: RecordStorage) {
+    this.#counted = counted;
     this.#storage = storage;
   }
 
   /** Returns counts that need no walk, for a caller that passes every record to `add` itself. */
-  static fromNothing(storage: RecordStorage): KeyCounts {
-    const counts = new KeyCounts(storage);
+  static fromNothing<Field extends string>(
+    counted: Counted<Field>,
+    storage: RecordStorage,
+  ): KeyCounts<Field> {
+    const counts = new KeyCounts(counted, storage);
     counts.#next = undefined;
     return counts;
   }
 
   /** Loads the counts of a storage whose last batch was `last`. */
-  static async open(storage: RecordStorage, last: number): Promise<KeyCounts> {
-    const counts = new KeyCounts(storage);
+  static async open<Field extends string>(
+    counted: Counted<Field>,
+    storage: RecordStorage,
+    last: number,
+  ): Promise<KeyCounts<Field>> {
+    const counts = new KeyCounts(counted, storage);
     let position: Uint8Array | undefined;
     let sequence = 0;
-    for await (const { key, value } of storage.iterate(KEY_COUNTS)) {
+    for await (const { key, value } of storage.iterate(counted.range)) {
       const body = unseal(key, value);
       sequence = body === undefined ? Infinity : Math.max(sequence, readU48be(body, 0));
-      if (key.length === POSITION_KEY.length) position = body?.slice(U48);
-      else
-        counts.#tallies.set(namespaceOfKey(key), {
-          keys: body === undefined ? 0 : readU48be(body, U48),
-          bytes: body === undefined ? 0 : readU48be(body, 2 * U48),
-        });
+      const stored = (_: string, at: number): number =>
+        body === undefined ? 0 : readU48be(body, (at + 1) * U48);
+      if (key.length === counted.range.gte.length) position = body?.slice(U48);
+      else counts.#tallies.set(namespaceOfKey(key), counts.#tallyOf(stored));
     }
     if (position !== undefined && sequence === last) {
       counts.#next = position.length === 0 ? undefined : position;
@@ -80,12 +84,24 @@ export class KeyCounts implements Derivation {
   }
 
   /** Returns undefined until the walk has passed the namespace. */
-  of(namespace: number): Readonly<Tally> | undefined {
+  of(namespace: number): Readonly<Tally<Field>> | undefined {
     const next = this.#next;
     if (next === DATA_KEYS.gte || (next !== undefined && namespaceOfData(next) <= namespace))
       return undefined;
-    const { keys = 0, bytes = 0 } = this.#tallies.get(namespace) ?? {};
-    return { keys: Math.max(0, keys), bytes: Math.max(0, bytes) };
+    const tally = this.#tallies.get(namespace);
+    return this.#tallyOf((field) => Math.max(0, tally?.[field] ?? 0));
+  }
+
+  /** Sums all namespaces. Returns undefined until the walk has ended. */
+  total(): Readonly<Tally<Field>> | undefined {
+    if (this.#next !== undefined) return undefined;
+    const tallies = [...this.#tallies.values()];
+    return this.#tallyOf((field) => tallies.reduce((sum, one) => sum + Math.max(0, one[field]), 0));
+  }
+
+  #tallyOf(valueOf: (field: 'keys' | Field, at: number) => number): Tally<Field> {
+    const entries = this.#counted.fields.map((field, at) => [field, valueOf(field, at)]);
+    return Object.fromEntries(entries) as Tally<Field>;
   }
 
   derive(changes: readonly RecordChange[]): readonly BatchOperation[] {
@@ -107,19 +123,20 @@ export class KeyCounts implements Derivation {
   extraOperations(sequence: number): readonly BatchOperation[] {
     if (this.#next === DATA_KEYS.gte || !this.#isExact) return NOTHING;
     const operations: BatchOperation[] = [];
+    const { range, fields } = this.#counted;
     let hasSequence = false;
     for (const namespace of this.#unsaved) {
-      const key = keyCountKey(namespace);
+      const key = countKey(range, namespace);
       const tally = this.#tallies.get(namespace);
       if (tally === undefined || tally.keys <= 0) {
         this.#tallies.delete(namespace);
         operations.push({ type: 'del', key });
         continue;
       }
-      const body = new Uint8Array(3 * U48);
+      const body = new Uint8Array((1 + fields.length) * U48);
       writeU48be(body, 0, sequence);
-      writeU48be(body, U48, tally.keys);
-      writeU48be(body, 2 * U48, Math.max(0, tally.bytes));
+      for (const [at, field] of fields.entries())
+        writeU48be(body, (at + 1) * U48, Math.max(0, tally[field]));
       operations.push({ type: 'put', key, value: seal(key, body) });
       hasSequence = true;
     }
@@ -128,7 +145,7 @@ export class KeyCounts implements Derivation {
     const body = new Uint8Array(U48 + (this.#next?.length ?? 0));
     writeU48be(body, 0, sequence);
     if (this.#next !== undefined) body.set(this.#next, U48);
-    operations.push({ type: 'put', key: POSITION_KEY, value: seal(POSITION_KEY, body) });
+    operations.push({ type: 'put', key: range.gte, value: seal(range.gte, body) });
     this.#isPositionSaved = true;
     return operations;
   }
@@ -178,19 +195,17 @@ export class KeyCounts implements Derivation {
     this.derive(missed);
   }
 
-  /** An unreadable record counts as a key with an empty value. */
   add(dataKey: Uint8Array, record: DecodedHead | undefined, sign: 1 | -1): void {
-    const isReadable = typeof record === 'object';
-    if (record === undefined || (isReadable && record.tombstone)) return;
+    const counted = this.#counted;
+    if (record === undefined || !counted.includes(record)) return;
     const namespace = namespaceOfData(dataKey);
     let tally = this.#tallies.get(namespace);
     if (tally === undefined) {
-      tally = { keys: 0, bytes: 0 };
+      tally = this.#tallyOf(() => 0);
       this.#tallies.set(namespace, tally);
     }
     this.#unsaved.add(namespace);
-    tally.keys += sign;
-    tally.bytes +=
-      sign * (dataKey.length - DATA_KEY_HEADER + (isReadable ? valueBytesOf(record) : 0));
+    for (const field of counted.fields)
+      tally[field] += sign * counted.amountOf(field, dataKey, record);
   }
 }

@@ -2,6 +2,7 @@ import type { KvError } from '../core/errors.js';
 import type { NodeEnv } from '../env/env.js';
 import type { RecordStorage, StorageOptions } from '../env/storage.js';
 import type { PacerEnv } from '../pacing/pacer.js';
+import { LIVE_KEYS, TOMBSTONES } from './counted-records.js';
 import type { SpaceUse } from './disk-reserve.js';
 import { KeyCounts } from './key-counts.js';
 import { DroppedFrames } from './loss/dropped-frames.js';
@@ -40,6 +41,7 @@ export interface OpenedShard {
   readonly watermarks: PurgeWatermarks;
   readonly size: RecordBytes;
   readonly counts: KeyCounts;
+  readonly tombstones: KeyCounts<'expired' | 'bytes'>;
   readonly droppedFrames: DroppedFrames;
 }
 
@@ -51,7 +53,8 @@ export async function readOpenedShard(
 ): Promise<OpenedShard> {
   const { last } = recovered.markers;
   const size = await RecordBytes.open(storage, last);
-  const counts = await KeyCounts.open(storage, last);
+  const counts = await KeyCounts.open(LIVE_KEYS, storage, last);
+  const tombstones = await KeyCounts.open(TOMBSTONES, storage, last);
   const derivations = (await parts.derivations?.(storage, last)) ?? [];
   const watermarks = await PurgeWatermarks.read(storage, (namespace) => {
     parts.env.log.warn('the purge watermarks of a namespace are damaged; resetting them to 0', {
@@ -59,5 +62,5 @@ export async function readOpenedShard(
     });
   });
   const droppedFrames = await DroppedFrames.read(parts.env);
-  return { recovered, derivations, watermarks, size, counts, droppedFrames };
+  return { recovered, derivations, watermarks, size, counts, tombstones, droppedFrames };
 }

@@ -71,6 +71,7 @@ export class Store {
   readonly corruptRecords: CorruptRecords;
   readonly siblings: ShardSiblings;
   readonly counts: KeyCounts;
+  readonly tombstones: OpenedShard['tombstones'];
   readonly added = new AddedRecords();
   readonly droppedFrames: DroppedFrames;
   readonly #parts: StoreParts;
@@ -98,6 +99,7 @@ export class Store {
     this.#size = size;
     this.#measured = new MeasuredSize(parts.env, storage, () => this.#writer.writtenBytes);
     this.counts = opened.counts;
+    this.tombstones = opened.tombstones;
     this.droppedFrames = opened.droppedFrames;
     this.corruptRecords = new CorruptRecords(clock);
     this.siblings = new ShardSiblings(parts.env.random, recovered.siblings);
@@ -140,6 +142,7 @@ export class Store {
         size,
         this.siblings,
         this.counts,
+        this.tombstones,
         this.added,
         this.#runs,
         ...derivations,

@@ -65,9 +65,17 @@ export const KEY_COUNTS = {
   lt: Uint8Array.of(PREFIX, KEY_COUNT + 1),
 } as const;
 
-/** The key of a namespace's key count: `m | k | namespace u32be`. */
-export function keyCountKey(namespace: number): Uint8Array {
-  return keyOfNumber(KEY_COUNTS.gte, namespace);
+const TOMBSTONE_COUNT = 0x75;
+
+/** Like `KEY_COUNTS`, for tombstones. */
+export const TOMBSTONE_COUNTS = {
+  gte: Uint8Array.of(PREFIX, TOMBSTONE_COUNT),
+  lt: Uint8Array.of(PREFIX, TOMBSTONE_COUNT + 1),
+} as const;
+
+/** The key of a namespace's counts: `m | k or u | namespace u32be`. */
+export function countKey(counts: { readonly gte: Uint8Array }, namespace: number): Uint8Array {
+  return keyOfNumber(counts.gte, namespace);
 }
 
 const REPAIR_JOB = 0x6a;
@@ -135,7 +143,7 @@ function keyOfNumber(prefix: Uint8Array, number: number): Uint8Array {
   return key;
 }
 
-/** Reads the namespace or group of a key such as `keyCountKey`. */
+/** Reads the namespace or group of a key such as `countKey`. */
 export function namespaceOfKey(key: Uint8Array): number {
   return readU32be(key, 2);
 }

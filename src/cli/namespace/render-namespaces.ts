@@ -7,6 +7,7 @@ import type {
   NamespaceChanged,
   NamespaceView,
 } from '../../core/views/namespace-views.js';
+import { tombstonesText } from '../../core/views/usage-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatCount, UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
@@ -49,6 +50,12 @@ const COLUMNS: readonly Column<SizedNamespace>[] = [
   { title: 'ID', align: 'right', cell: ({ id }) => String(id), drop: 2 },
   { title: 'KEYS', align: 'right', cell: keysText },
   { title: 'SIZE', align: 'right', cell: sizeText },
+  {
+    title: 'TOMBSTONES',
+    align: 'right',
+    cell: ({ tombstones }) => (tombstones === undefined ? UNKNOWN : formatSize(tombstones.bytes)),
+    wide: true,
+  },
 ];
 
 /** Shown once any namespace has a limit. */
@@ -59,7 +66,7 @@ const LIMIT_COLUMNS: readonly Column<SizedNamespace>[] = [
 
 /** Renders a namespace's properties, one per line. */
 export function renderNamespace(namespace: SizedNamespace, options: RenderOptions): string {
-  const { name, copies, defaultLevel, id, restore } = namespace;
+  const { name, copies, defaultLevel, id, restore, tombstones } = namespace;
   return document([
     options.paint('bold', cleanText(name)),
     `  replication  ${replicationText(namespace)}`,
@@ -73,6 +80,7 @@ export function renderNamespace(namespace: SizedNamespace, options: RenderOption
     ...(namespace.keys === undefined
       ? []
       : [`  keys         ${keysText(namespace)}`, `  size         ${sizeText(namespace)}`]),
+    ...(tombstones?.bytes ? [`  tombstones   ${tombstonesText(tombstones)}`] : []),
   ]);
 }
 

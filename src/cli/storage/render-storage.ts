@@ -9,6 +9,7 @@ import {
 } from '../../core/views/log-views.js';
 import { pinnedBytes, pinnedTexts } from '../../core/views/pinned-views.js';
 import type { ScrubView, ShardView, StorageView } from '../../core/views/storage-views.js';
+import { tombstonesText } from '../../core/views/usage-views.js';
 import { wrapText } from '../../host/text-width.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatCount, formatShare, UNKNOWN } from '../../stdx/figures.js';
@@ -50,6 +51,12 @@ export function renderStorage(
     ...levels.flatMap((row) => ['', ...levelLines(row, options)]),
     ...withGap(
       fewOf(
+        tombstoneTexts(rows, levels.length > 0).map((text) => hanging(text, options)),
+        options,
+      ),
+    ),
+    ...withGap(
+      fewOf(
         views.map((view) => pinnedLines(view, options)),
         options,
       ),
@@ -80,10 +87,23 @@ function fullness({ view }: Row): number {
 
 const NOTABLE_BYTES = 1024 * 1024;
 
-function pinnedLines({ node, pinned }: StorageView, { width }: RenderOptions): readonly string[] {
+/** Lists the nodes with the most tombstones first. A few are worth a line only among the details. */
+function tombstoneTexts(rows: readonly Row[], isDetailed: boolean): readonly string[] {
+  return rows
+    .flatMap(({ view, tombstones }) => (tombstones ? [{ node: view.node, ...tombstones }] : []))
+    .filter(({ bytes }) => bytes >= (isDetailed ? 1 : NOTABLE_BYTES))
+    .sort((a, b) => b.bytes - a.bytes)
+    .map((one) => `${one.node}'s tombstones take ${tombstonesText(one)}`);
+}
+
+function pinnedLines({ node, pinned }: StorageView, options: RenderOptions): readonly string[] {
   // Every node has a few audit records, which are not worth a line.
   if (pinnedBytes(pinned) < NOTABLE_BYTES) return [];
   const text = `${node} also holds ${formatSize(pinnedBytes(pinned))}: ${pinnedTexts(pinned).join(', ')}`;
+  return hanging(text, options);
+}
+
+function hanging(text: string, { width }: RenderOptions): readonly string[] {
   return wrapText(cleanText(text), width - 2).map((line, at) => (at === 0 ? line : `  ${line}`));
 }
 

@@ -6,6 +6,7 @@ import type {
 import { hex32 } from '../../stdx/bytes.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatCount, UNKNOWN } from '../../stdx/figures.js';
+import { formatSize } from '../../stdx/size.js';
 import { document } from '../output/lines.js';
 import { renderLongTable } from '../output/many-rows.js';
 import type { RenderOptions } from '../output/render-options.js';
@@ -61,19 +62,31 @@ const COLUMNS: readonly Column<Row>[] = [
     cell: ({ tombstones, isCounted }) => `${isCounted ? '' : '>='}${formatCount(tombstones)}`,
   },
   {
+    title: 'EXPIRED',
+    align: 'right',
+    cell: ({ expired }) => (expired === undefined ? UNKNOWN : formatCount(expired)),
+    drop: 2,
+  },
+  {
+    title: 'SPACE',
+    align: 'right',
+    cell: ({ bytes }) => (bytes === undefined ? UNKNOWN : formatSize(bytes)),
+    drop: 1,
+  },
+  {
     title: 'OLDEST',
     align: 'right',
     cell: ({ oldestMs, atMs }) =>
       oldestMs === undefined ? UNKNOWN : formatDuration(Math.max(0, atMs - oldestMs)),
-    drop: 2,
+    drop: 3,
   },
-  { title: 'WATERMARK AGE', align: 'right', cell: watermarkAge, drop: 1 },
+  { title: 'WATERMARK AGE', align: 'right', cell: watermarkAge, drop: 4 },
   {
     title: 'UNSET',
     align: 'right',
     cell: ({ slots, slotsAtZero }) =>
       slots === 0 ? UNKNOWN : `${Math.round((slotsAtZero / slots) * 100)}%`,
-    drop: 3,
+    drop: 5,
   },
   { title: 'HELD BACK BY', cell: heldBack },
 ];

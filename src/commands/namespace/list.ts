@@ -9,7 +9,7 @@ export default class NamespaceList extends ClientCommand {
 
   static override readonly description = `REPLICATION is the requested replica count per data centre, and REPLICAS is the count that the current nodes allow. TTL and CONSISTENCY are the defaults for requests that do not set them.
 
-KEYS and SIZE estimate one copy of the live keys and values; - means that no node has counted them yet. kv scan --count is exact.`;
+KEYS and SIZE estimate one copy of the live keys and values; - means that no node has counted them yet. kv scan --count is exact. With -o wide, TOMBSTONES is the disk space of one copy of the tombstones.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',

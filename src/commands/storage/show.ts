@@ -10,7 +10,7 @@ export default class StorageShow extends ClientCommand {
 GARBAGE is the share of the log that was overwritten or deleted. It is reclaimed automatically once it reaches 25% and at least 96 MiB.
 TO FREE is the space of unowned ranges and dropped namespaces, while cleanups are giving it back. It is in neither LOAD nor GARBAGE.
 W AMP is write amplification: bytes written to disk per byte put.
-DELETES is the share of tombstones.
+DELETES is the share of the records that are tombstones, which deletes and expired values leave. A line below the table gives their space.
 SCRUB is the progress of the background check for corrupt records.
 
 With --node or -o wide, the output also details the log and table levels.`;

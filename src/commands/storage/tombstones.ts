@@ -8,6 +8,8 @@ export default class StorageTombstones extends ClientCommand {
 
   static override readonly description = `A delete leaves a tombstone. Nodes purge it after its grace period has passed and a repair with all owners of the range has confirmed that they have it.
 
+EXPIRED counts the tombstones that expired values left; the others are deletes. SPACE is what all of them take on disk. OLDEST is the oldest that a short search found.
+
 WATERMARK AGE is the age of the lowest purge watermark of any range: older tombstones have been purged. UNSET is the share of slots that have no watermark yet.`;
 
   static override readonly examples = [

@@ -3,6 +3,7 @@ import type { CorruptionReport } from './damage-views.js';
 import type { JobView } from './job-views.js';
 import type { LogFigures } from './log-views.js';
 import type { PinnedSpace } from './pinned-views.js';
+import type { TombstoneUsage } from './usage-views.js';
 
 /** A node's report on its store. */
 export interface StorageView {
@@ -41,11 +42,10 @@ export interface ShardView {
   readonly writtenBytes: number;
   /** Disk bytes written per byte of `writtenBytes`. Undefined until there is enough data. */
   readonly writeAmplification?: number | undefined;
-  /**
-   * Share of records that are tombstones, estimated from the size of the tombstone index. Undefined
-   * while there are no tables.
-   */
+  /** Share of records that are tombstones. Undefined until both are counted. */
   readonly tombstoneShare?: number | undefined;
+  /** Absent while they are being counted, and before 0.9.0. */
+  readonly tombstones?: TombstoneUsage | undefined;
   /** The stored size of the records over `loadBytes`. Absent from older nodes. */
   readonly compressionRatio?: number | undefined;
   readonly sequence: number;
@@ -146,9 +146,13 @@ export interface TombstonesView {
 export interface NamespaceTombstones {
   readonly namespace: string;
   readonly tombstones: number;
-  /** False if counting timed out, which makes `tombstones` a lower bound. */
+  /** False while the node is still counting, if `tombstones` is only a lower bound. */
   readonly isCounted: boolean;
-  /** Timestamp of the oldest counted tombstone, if any. */
+  /** As in `TombstoneUsage`. Absent while they are being counted, and before 0.9.0. */
+  readonly expired?: number | undefined;
+  readonly deletes?: number | undefined;
+  readonly bytes?: number | undefined;
+  /** Timestamp of the oldest tombstone that a short search found, if any. */
   readonly oldestMs?: number | undefined;
   /** Slots that the node owns, and how many have a purge watermark of 0. */
   readonly slots: number;

@@ -9,6 +9,22 @@ export interface NamespaceUsage {
   readonly bytes: number;
   /** What its change feed takes, on all nodes together in a cluster's view. Absent if it is off. */
   readonly feedBytes?: number | undefined;
+  /** Absent while they are being counted, and before 0.9.0. */
+  readonly tombstones?: TombstoneUsage | undefined;
+}
+
+/** Tombstones by their cause, and the disk space that they take in the log and the index. */
+export interface TombstoneUsage {
+  readonly expired: number;
+  readonly deletes: number;
+  readonly bytes: number;
+}
+
+/** `207 MiB: 880k expired values, 12 deletes` */
+export function tombstonesText({ expired, deletes, bytes }: TombstoneUsage): string {
+  const of = (count: number, noun: string): string =>
+    `${formatCount(count)} ${noun}${count === 1 ? '' : 's'}`;
+  return `${formatSize(bytes)}: ${of(expired, 'expired value')}, ${of(deletes, 'delete')}`;
 }
 
 /** Omits the namespaces that are still being counted after a restart. */

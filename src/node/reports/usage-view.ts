@@ -3,16 +3,33 @@ import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { userNamespaces } from '../../core/metadata/restart-lease.js';
 import { moveBetween } from '../../core/rebalance/move-between.js';
 import type { NodeReport } from '../../core/views/node-views.js';
-import type { UsageView } from '../../core/views/usage-views.js';
+import type { TombstoneUsage, UsageView } from '../../core/views/usage-views.js';
 import type { Metrics } from '../../env/metrics.js';
 import { safeSum } from '../../stdx/size.js';
 import { allSteps } from '../../stdx/steps.js';
 import type { KeyCounts, NoteLog } from '../../store/api/access.js';
 
+/** Splits a store's count of tombstones by their cause. */
+export function tombstoneUsage({
+  keys,
+  expired,
+  bytes,
+}: Readonly<Record<'keys' | 'expired' | 'bytes', number>>): TombstoneUsage {
+  return { expired, deletes: Math.max(0, keys - expired), bytes };
+}
+
+export function scaled(
+  { expired, deletes, bytes }: TombstoneUsage,
+  factor: number,
+): TombstoneUsage {
+  const times = (value: number): number => Math.round(value * factor);
+  return { expired: times(expired), deletes: times(deletes), bytes: times(bytes) };
+}
+
 /** Returns what this node stores of each namespace, or undefined if it has counted none. */
 export function localUsage(
   view: ClusterView | undefined,
-  counts: Pick<KeyCounts, 'of'>,
+  counts: Pick<KeyCounts, 'of'> & { tombstonesOf(namespace: number): TombstoneUsage | undefined },
   notes?: Pick<NoteLog, 'sizes'>,
 ): UsageView | undefined {
   const sizes = notes?.sizes();
@@ -20,7 +37,9 @@ export function localUsage(
     ({ id, name, feed }) => {
       const tally = counts.of(id);
       const own = feed && { feedBytes: sizes?.get(feed.id) ?? 0 };
-      return tally === undefined ? [] : [{ name, ...tally, ...own }];
+      return tally === undefined
+        ? []
+        : [{ name, ...tally, ...own, tombstones: counts.tombstonesOf(id) }];
     },
   );
   return namespaces.length === 0 ? undefined : { namespaces };
@@ -42,6 +61,30 @@ export function usageMetrics(metrics: Metrics, usage: () => UsageView | undefine
     },
     byNamespace('bytes'),
   );
+  const counted = (): readonly (TombstoneUsage & { readonly name: string })[] =>
+    (usage()?.namespaces ?? []).flatMap(({ name, tombstones }) =>
+      tombstones === undefined ? [] : [{ name, ...tombstones }],
+    );
+  metrics.seriesFrom(
+    {
+      name: 'kv_namespace_tombstones',
+      help: 'Tombstones that this node stores, by their cause: expiry or delete.',
+      labelNames: ['namespace', 'cause'],
+    },
+    () =>
+      counted().flatMap(({ name, expired, deletes }) => [
+        { labels: [name, 'expiry'], value: expired },
+        { labels: [name, 'delete'], value: deletes },
+      ]),
+  );
+  metrics.gaugesFrom(
+    {
+      name: 'kv_namespace_tombstone_bytes',
+      help: 'Disk space of the tombstones that this node stores.',
+      label: 'namespace',
+    },
+    () => new Map(counted().map(({ name, bytes }) => [name, bytes])),
+  );
 }
 
 /**
@@ -60,8 +103,9 @@ export function clusterUsage(view: ClusterView, all: readonly NodeReport[]): Usa
     ]),
   );
   const feeds = new Map<string, { readonly feedBytes: number }>();
+  const dead = new Map<string, TombstoneUsage & { readonly rings: number }>();
   for (const { nodeId, usage } of reports)
-    for (const { name, keys, bytes, feedBytes } of usage?.namespaces ?? []) {
+    for (const { name, keys, bytes, feedBytes, tombstones } of usage?.namespaces ?? []) {
       if (feedBytes !== undefined)
         feeds.set(name, { feedBytes: safeSum(feeds.get(name)?.feedBytes ?? 0, feedBytes) });
       const sum = sums.get(name);
@@ -70,7 +114,19 @@ export function clusterUsage(view: ClusterView, all: readonly NodeReport[]): Usa
       sum.keys += keys;
       sum.bytes = safeSum(sum.bytes, bytes);
       sum.rings += share;
+      if (tombstones === undefined || share === 0) continue;
+      const before = dead.get(name) ?? { expired: 0, deletes: 0, bytes: 0, rings: 0 };
+      dead.set(name, {
+        expired: before.expired + tombstones.expired,
+        deletes: before.deletes + tombstones.deletes,
+        bytes: safeSum(before.bytes, tombstones.bytes),
+        rings: before.rings + share,
+      });
     }
+  const tombstonesOf = (name: string): TombstoneUsage | undefined => {
+    const sum = dead.get(name);
+    return sum && scaled(sum, 1 / sum.rings);
+  };
   const namespaces = [...sums]
     .filter(([, { rings }]) => rings > 0)
     .map(([name, { keys, bytes, rings }]) => ({
@@ -78,6 +134,7 @@ export function clusterUsage(view: ClusterView, all: readonly NodeReport[]): Usa
       keys: Math.round(keys / rings),
       bytes: Math.round(bytes / rings),
       ...feeds.get(name),
+      tombstones: tombstonesOf(name),
     }));
   return namespaces.length === 0 ? undefined : { namespaces };
 }

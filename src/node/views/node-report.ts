@@ -25,7 +25,7 @@ export interface ReportParts extends ContextParts<
   readonly boot: number;
   readonly metadata: MetadataService & { readonly claims: NameClaims };
   readonly readiness: Pick<NodeReadiness, 'notInUse' | 'isDrained' | 'isStalled' | 'isWarmingUp'>;
-  readonly owned: Pick<OwnedData, 'of' | 'loadBytes'>;
+  readonly owned: Pick<OwnedData, 'of' | 'tombstonesOf' | 'loadBytes'>;
   readonly cleanups: Pick<CleanupJobs, 'view'>;
   readonly notes?: Pick<NoteLog, 'sizes'>;
   readonly store: Pick<Store, 'diskBytes' | 'sequence' | 'keysWithSiblings'> & {

@@ -2,12 +2,14 @@ import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { storedBytes } from '../../core/ring/bytes-of-ring.js';
 import { distanceBetween } from '../../core/ring/token.js';
+import type { TombstoneUsage } from '../../core/views/usage-views.js';
 import type { KeyCounts, Store } from '../../store/api/access.js';
 import type { CleanupProgress } from '../cleanup/cleanup-progress.js';
+import { scaled, tombstoneUsage } from '../reports/usage-view.js';
 import type { ContextParts } from '../services.js';
 
 interface OwnedDataParts extends ContextParts<'metadata' | 'ownId'> {
-  readonly store: Pick<Store, 'counts' | 'recordBytes'>;
+  readonly store: Pick<Store, 'counts' | 'tombstones' | 'recordBytes'>;
   readonly progress: Pick<CleanupProgress, 'work' | 'unownedShare' | 'searches'>;
 }
 
@@ -34,6 +36,11 @@ export class OwnedData {
     return (
       tally && { keys: Math.round(tally.keys * share), bytes: Math.round(tally.bytes * share) }
     );
+  }
+
+  tombstonesOf(namespace: number): TombstoneUsage | undefined {
+    const tally = this.#parts.store.tombstones.of(namespace);
+    return tally && scaled(tombstoneUsage(tally), 1 - this.#unownedShare(namespace));
   }
 
   loadBytes(): number {

@@ -1,11 +1,11 @@
 import type { RecoveryReport } from '../../core/repair/repair-views.js';
-import { DATA_KEYS } from '../../core/version/data-key.js';
 import type { LogFigures } from '../../core/views/log-views.js';
 import type { ShardView, StorageView } from '../../core/views/storage-views.js';
 import type { StorageFigures } from '../../env/storage.js';
 import type { DiskReserve, HashTree, Store } from '../../store/api/access.js';
-import { SHARD_FOLDER, TOMBSTONE_ENTRIES } from '../../store/api/format.js';
+import { SHARD_FOLDER } from '../../store/api/format.js';
 import type { PinnedSpaceWatch, Scrubber, StorageJobs } from '../../store/api/open.js';
+import { tombstoneUsage } from '../reports/usage-view.js';
 import type { CleanupJobs } from './cleanup-jobs.js';
 import type { OwnedData } from './owned-data.js';
 
@@ -55,8 +55,8 @@ async function shardView({
   const figures = await engine.figures();
   const log = engine.logFigures();
   const writtenBytes = store.writtenBytes();
-  const recordBytes = await engine.approximateSize(DATA_KEYS);
-  const tombstoneBytes = await engine.approximateSize(TOMBSTONE_ENTRIES);
+  const live = store.counts.total();
+  const dead = store.tombstones.total();
   return {
     name: SHARD_FOLDER,
     ...figures,
@@ -65,7 +65,8 @@ async function shardView({
     compressionRatio: store.compressionRatio(),
     writtenBytes,
     writeAmplification: amplification({ ...figures, log }, writtenBytes),
-    tombstoneShare: recordBytes === 0 ? undefined : Math.min(1, tombstoneBytes / recordBytes),
+    tombstoneShare: live && dead && dead.keys / Math.max(1, live.keys + dead.keys),
+    tombstones: dead && tombstoneUsage(dead),
     sequence: store.sequence(),
     gridComplete: hashTree.isComplete(),
     scrub: scrubber.view(),

@@ -10,21 +10,19 @@ import type {
   NamespaceTombstones,
   TombstonesView,
 } from '../../core/views/storage-views.js';
+import type { TombstoneUsage } from '../../core/views/usage-views.js';
 import { PACE } from '../../pacing/pace-limits.js';
 import { Pacer } from '../../pacing/pacer.js';
-import {
-  countTombstones,
-  type BackgroundStore,
-  type PurgeWatermarks,
-} from '../../store/api/access.js';
+import { countTombstones, type Store } from '../../store/api/access.js';
 import { repairGroups, type RepairGroup } from '../repair/repair-groups.js';
+import { tombstoneUsage } from '../reports/usage-view.js';
 import type { ContextParts } from '../services.js';
 
 export interface TombstonesViewParts extends ContextParts<
   'ownId' | 'clock' | 'background' | 'liveness'
 > {
   readonly node: string;
-  readonly store: Pick<BackgroundStore, 'scan'> & { readonly watermarks: PurgeWatermarks };
+  readonly store: Pick<Store, 'scan' | 'watermarks' | 'tombstones'>;
   readonly nameOf: (nodeId: NodeId) => string;
   /**
    * Unix time in ms at which a range's slots last matched on all owners, or were first tracked.
@@ -82,10 +80,13 @@ async function ofNamespace(
   };
 }
 
+/** The counters give the numbers. The index gives the oldest, and the count until they are ready. */
 async function count(
   { clock, background, store }: TombstonesViewParts,
   namespace: number,
-): Promise<Pick<NamespaceTombstones, 'tombstones' | 'isCounted' | 'oldestMs'>> {
+): Promise<
+  Pick<NamespaceTombstones, 'tombstones' | 'isCounted' | 'oldestMs' | keyof TombstoneUsage>
+> {
   const abort = new AbortController();
   const timer = clock.after(STORE_LIMITS.tombstoneCountMs, () => {
     abort.abort();
@@ -97,9 +98,11 @@ async function count(
     abort.signal,
   );
   timer.cancel();
+  const tally = store.tombstones.of(namespace);
   return {
-    tombstones: counted.count,
-    isCounted: counted.isWhole,
+    tombstones: tally?.keys ?? counted.count,
+    ...(tally && tombstoneUsage(tally)),
+    isCounted: tally !== undefined || counted.isWhole,
     oldestMs: counted.oldest?.ms,
   };
 }

@@ -22,12 +22,27 @@ it('the status estimates one copy of each namespace, also with a node down', asy
   await cluster.run(cluster.via('n1').deleteMany(keys.slice(300), { level: 'all' }));
   for (const value of ['long value', 'abc'])
     await cluster.run(cluster.via('n1').put('k', value, other));
+  const tombstones = { expired: 0, deletes: 10, bytes: expect.closeTo(1240, -2) as number };
   expect(await usageOf(cluster)).toEqual([
-    { name: 'default', keys: 300, bytes: keys.slice(0, 300).join('').length + 300 },
-    { name: other.namespace, keys: 1, bytes: 4 },
+    { name: 'default', keys: 300, bytes: keys.slice(0, 300).join('').length + 300, tombstones },
+    { name: other.namespace, keys: 1, bytes: 4, tombstones: { expired: 0, deletes: 0, bytes: 0 } },
   ]);
   await cluster.lose('n4');
   expect(Math.abs(((await usageOf(cluster))?.[0]?.keys ?? 0) - 300)).toBeLessThan(20);
+});
+
+it('the storage views tell expired values from deletes, and give their true share', async () => {
+  const cluster = await counting(1);
+  const kv = cluster.via('n1');
+  await cluster.fill(keysOf(2));
+  await cluster.run(kv.delete('k0'));
+  for (const key of ['e0', 'e1']) await cluster.run(kv.put(key, 'x'.repeat(300), { ttlMs: 1000 }));
+  await cluster.scheduler.advance(60_000);
+  const tombstones = { expired: 2, deletes: 1, bytes: 378 };
+  const { shards } = await cluster.run(kv.askAny((node, ms) => node.storage(ms)));
+  expect(shards).toMatchObject([{ tombstoneShare: 0.75, tombstones }]);
+  const { namespaces } = await cluster.run(kv.askAny((node, ms) => node.tombstones(ms)));
+  expect(namespaces).toMatchObject([{ tombstones: 3, isCounted: true, ...tombstones }]);
 });
 
 it('a killed node knows its counts at once, also after it has rebuilt its index', async () => {
@@ -66,4 +81,5 @@ it('a node counts old data exactly, although keys change while it counts', async
   const { metrics } = cluster.at('n1');
   expect(metrics.value('kv_namespace_keys', { namespace: 'default' })).toBe(800);
   expect(metrics.value('kv_namespace_bytes', { namespace: 'default' })).toBe(4_100);
+  expect(Object.values(metrics.series('kv_namespace_tombstones'))).toEqual([0, 300]);
 });

@@ -35,6 +35,7 @@ const shard: ShardView = {
   writtenBytes: Math.round(9 * GIB),
   writeAmplification: 1.7,
   tombstoneShare: 0.021,
+  tombstones: { expired: 38_000, deletes: 3_220, bytes: 10 * MIB },
   sequence: 412_337,
   gridComplete: true,
   scrub: {
@@ -66,7 +67,7 @@ export const exampleStorage: readonly StorageView[] = [
       {
         ...shard,
         ...{ levels: [], loadBytes: Math.round(1.2 * MIB), writeAmplification: undefined },
-        ...{ tombstoneShare: undefined, sequence: 32, log: undefined },
+        ...{ tombstoneShare: undefined, tombstones: undefined, sequence: 32, log: undefined },
         scrub: { ...shard.scrub, progress: 0, endedAtMs: undefined, endedRecords: 0, records: 0 },
       },
     ],
@@ -136,6 +137,7 @@ export const exampleTombstones: readonly TombstonesView[] = [
     namespaces: [
       {
         ...{ namespace: 'default', tombstones: 41_220, isCounted: true },
+        ...{ expired: 38_000, deletes: 3_220, bytes: 10 * MIB },
         ...{ oldestMs: STORAGE_AT_MS - 13 * DAY_MS, slots: 524_288, slotsAtZero: 0 },
         floorMs: range.floorMs,
         ranges: [

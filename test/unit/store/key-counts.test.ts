@@ -1,9 +1,15 @@
 import { beforeEach, expect, it } from 'vitest';
 import { encodeDataKey } from '../../../src/core/version/data-key.js';
 import { encodeRecord } from '../../../src/core/version/record-codec.js';
+import type { BatchOperation } from '../../../src/env/storage.js';
 import { Prng } from '../../../src/stdx/prng.js';
 import { SHARD_FOLDER } from '../../../src/store/format.js';
-import { KEY_COUNTS, markerKey, sealU48 } from '../../../src/store/system-keys.js';
+import {
+  KEY_COUNTS,
+  markerKey,
+  sealU48,
+  TOMBSTONE_COUNTS,
+} from '../../../src/store/system-keys.js';
 import {
   coordinates,
   copyOf,
@@ -18,7 +24,7 @@ beforeEach(async () => {
 });
 
 /** Walks the index for at most `steps` steps, and returns how many it took. */
-async function count(steps = Infinity): Promise<number> {
+async function count(steps = Infinity, kind: 'counts' | 'tombstones' = 'counts'): Promise<number> {
   const stop = new AbortController();
   let taken = 0;
   const atRest: StoreUnderTest['store']['atRest'] = (run) => {
@@ -26,7 +32,7 @@ async function count(steps = Infinity): Promise<number> {
     under.store.atRest(run);
   };
   const env = { clock: under.clock, log: under.log.logger('counts') };
-  await under.scheduler.settle(under.store.counts.count({ atRest }, env, stop.signal), 60_000);
+  await under.scheduler.settle(under.store[kind].count({ atRest }, env, stop.signal), 60_000);
   return taken;
 }
 
@@ -121,4 +127,48 @@ it('healing a corrupt record changes no count, and the next start checks that', 
   await under.crash();
   expect(await count()).toBe(1);
   expect(under.store.counts.of(1)).toEqual(before);
+});
+
+it('tombstones are counted by their cause, through overwrites, purges and crashes', async () => {
+  await count(Infinity, 'tombstones');
+  const random = new Prng(5);
+  const names = Array.from({ length: 20 }, (_, i) => `k${i}`);
+  for (let ms = 1; ms < 200; ms++) {
+    const key = names[random.int(names.length)]!;
+    const expiry = random.int(2) === 0 && { expiresAtMs: ms + 1 };
+    if (random.int(5) === 0) await under.swap('any', undefined, key);
+    else await under.apply({ key, ms, tombstone: random.int(3) > 0, ...expiry });
+    if (ms % 20 !== 0) continue;
+    await under.crash();
+    const expected = { keys: 0, expired: 0, bytes: 0 };
+    for (const name of names) {
+      const read = await under.read(name);
+      if (read.kind !== 'found' || !read.record.tombstone) continue;
+      expected.keys += 1;
+      expected.expired += Number(read.record.expiresAtMs !== undefined);
+      expected.bytes += 3 * dataKeyOf(name).length + 2 * read.record.encodedBytes + 41;
+    }
+    expect(under.store.tombstones.total()).toEqual(expected);
+    expect(await count(Infinity, 'tombstones')).toBe(0);
+  }
+});
+
+it('only tombstones are counted again after a release that stores no count of them', async () => {
+  await count();
+  await count(Infinity, 'tombstones');
+  await under.apply({ key: 'deleted', ms: 1, tombstone: true });
+  const stale: BatchOperation[] = [];
+  for await (const entry of under.store.scan(TOMBSTONE_COUNTS))
+    stale.push({ type: 'put', ...entry });
+  await under.apply({ key: 'expired', ms: 1, tombstone: true, expiresAtMs: 2 });
+  await under.apply({ key: 'live', ms: 1 });
+  await under.store.close();
+  const storage = await under.openRecords();
+  await storage.write(stale, { sync: true });
+  await storage.close();
+  await under.reopen();
+  expect(under.store.counts.total()?.keys).toBe(1);
+  expect(under.store.tombstones.total()).toBeUndefined();
+  await count(Infinity, 'tombstones');
+  expect(under.store.tombstones.of(1)).toMatchObject({ keys: 2, expired: 1 });
 });

@@ -1354,7 +1354,7 @@ export interface Shard {
   readonly writeAmplification?:
     | number
     | undefined;
-  /** Estimated from the size of the tombstone index. Absent if there are no tables. */
+  /** Share of records that are tombstones. Absent until both are counted. */
   readonly tombstoneShare?: number | undefined;
   readonly sequence: number;
   readonly gridComplete: boolean;
@@ -1370,7 +1370,11 @@ export interface Shard {
     | ValueLog
     | undefined;
   /** The stored size of the records over `load_bytes`. Absent from older nodes. */
-  readonly compressionRatio?: number | undefined;
+  readonly compressionRatio?:
+    | number
+    | undefined;
+  /** Absent while they are being counted, and from older nodes. */
+  readonly tombstones?: TombstoneUsage | undefined;
 }
 
 /** Record log statistics. Activity counters reset when the node starts. */
@@ -1477,7 +1481,7 @@ export interface NamespaceTombstones {
   readonly tombstones: number;
   /** If false, `tombstones` is a lower bound. */
   readonly counted: boolean;
-  /** Timestamp of the oldest counted tombstone. */
+  /** Timestamp of the oldest tombstone that a short search found. */
   readonly oldestMs?:
     | number
     | undefined;
@@ -1488,6 +1492,10 @@ export interface NamespaceTombstones {
   readonly floorMs: number;
   /** The ranges with the lowest watermarks. */
   readonly ranges: readonly HeldRange[];
+  /** As in `TombstoneUsage`. Absent while they are being counted, and from older nodes. */
+  readonly expired?: number | undefined;
+  readonly deletes?: number | undefined;
+  readonly bytes?: number | undefined;
 }
 
 /** Ranges with the same owners, from the start of the first to the end of the last. */
@@ -2058,7 +2066,18 @@ export interface NamespaceUsage {
   readonly keys: number;
   readonly bytes: number;
   /** What the change feed takes, summed over the nodes; absent if it is off. */
-  readonly feedBytes?: number | undefined;
+  readonly feedBytes?:
+    | number
+    | undefined;
+  /** Absent while they are being counted, and from older nodes. */
+  readonly tombstones?: TombstoneUsage | undefined;
+}
+
+/** Tombstones by their cause, and the disk space that they take in the log and the index. */
+export interface TombstoneUsage {
+  readonly expired: number;
+  readonly deletes: number;
+  readonly bytes: number;
 }
 
 function createBaseTickRequest(): TickRequest {
@@ -11943,6 +11962,7 @@ function createBaseShard(): Shard {
     rotten: undefined,
     log: undefined,
     compressionRatio: undefined,
+    tombstones: undefined,
   };
 }
 
@@ -11986,6 +12006,9 @@ export const Shard: MessageFns<Shard> = {
     }
     if (message.compressionRatio !== undefined) {
       writer.uint32(105).double(message.compressionRatio);
+    }
+    if (message.tombstones !== undefined) {
+      TombstoneUsage.encode(message.tombstones, writer.uint32(114).fork()).join();
     }
     return writer;
   },
@@ -12105,6 +12128,14 @@ export const Shard: MessageFns<Shard> = {
             }
 
             message.compressionRatio = reader.double();
+            continue;
+          }
+          case 14: {
+            if (tag !== 114) {
+              break;
+            }
+
+            message.tombstones = TombstoneUsage.decode(reader, reader.uint32());
             continue;
           }
         }
@@ -12932,6 +12963,9 @@ function createBaseNamespaceTombstones(): NamespaceTombstones {
     slotsAtZero: 0,
     floorMs: 0,
     ranges: [],
+    expired: undefined,
+    deletes: undefined,
+    bytes: undefined,
   };
 }
 
@@ -12960,6 +12994,15 @@ export const NamespaceTombstones: MessageFns<NamespaceTombstones> = {
     }
     for (const v of message.ranges) {
       HeldRange.encode(v!, writer.uint32(66).fork()).join();
+    }
+    if (message.expired !== undefined) {
+      writer.uint32(72).uint64(message.expired);
+    }
+    if (message.deletes !== undefined) {
+      writer.uint32(80).uint64(message.deletes);
+    }
+    if (message.bytes !== undefined) {
+      writer.uint32(88).uint64(message.bytes);
     }
     return writer;
   },
@@ -13039,6 +13082,30 @@ export const NamespaceTombstones: MessageFns<NamespaceTombstones> = {
             }
 
             message.ranges.push(HeldRange.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.expired = longToNumber(reader.uint64());
+            continue;
+          }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.deletes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 11: {
+            if (tag !== 88) {
+              break;
+            }
+
+            message.bytes = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -17273,7 +17340,7 @@ export const Usage: MessageFns<Usage> = {
 };
 
 function createBaseNamespaceUsage(): NamespaceUsage {
-  return { name: "", keys: 0, bytes: 0, feedBytes: undefined };
+  return { name: "", keys: 0, bytes: 0, feedBytes: undefined, tombstones: undefined };
 }
 
 export const NamespaceUsage: MessageFns<NamespaceUsage> = {
@@ -17289,6 +17356,9 @@ export const NamespaceUsage: MessageFns<NamespaceUsage> = {
     }
     if (message.feedBytes !== undefined) {
       writer.uint32(32).uint64(message.feedBytes);
+    }
+    if (message.tombstones !== undefined) {
+      TombstoneUsage.encode(message.tombstones, writer.uint32(42).fork()).join();
     }
     return writer;
   },
@@ -17336,6 +17406,82 @@ export const NamespaceUsage: MessageFns<NamespaceUsage> = {
             }
 
             message.feedBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.tombstones = TombstoneUsage.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseTombstoneUsage(): TombstoneUsage {
+  return { expired: 0, deletes: 0, bytes: 0 };
+}
+
+export const TombstoneUsage: MessageFns<TombstoneUsage> = {
+  encode(message: TombstoneUsage, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.expired !== 0) {
+      writer.uint32(8).uint64(message.expired);
+    }
+    if (message.deletes !== 0) {
+      writer.uint32(16).uint64(message.deletes);
+    }
+    if (message.bytes !== 0) {
+      writer.uint32(24).uint64(message.bytes);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): TombstoneUsage {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseTombstoneUsage() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.expired = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.deletes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.bytes = longToNumber(reader.uint64());
             continue;
           }
         }

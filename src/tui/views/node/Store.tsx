@@ -2,7 +2,7 @@ import { Box } from 'ink';
 import type { ReactNode } from 'react';
 import type { NodeView } from '../../../core/views/node-views.js';
 import type { ShardView, StorageView } from '../../../core/views/storage-views.js';
-import { formatCount, formatElapsed, formatShare } from '../../../stdx/figures.js';
+import { formatCount, formatElapsed, formatShare, UNKNOWN } from '../../../stdx/figures.js';
 import { formatSize } from '../../../stdx/size.js';
 import { countOf } from '../../../stdx/wording.js';
 import { bodyArea } from '../../state/layout.js';
@@ -146,9 +146,11 @@ function furtherFacts(shard: ShardView): readonly Fact[] {
     writeAmplification === undefined ? '' : `, amplified ${writeAmplification.toFixed(1)}x`;
   const stored =
     compressionRatio === undefined ? '' : `, stored at ${formatShare(compressionRatio)}`;
+  const share = tombstoneShare === undefined ? UNKNOWN : formatShare(tombstoneShare);
+  const space = shard.tombstones?.bytes ? `, ${formatSize(shard.tombstones.bytes)}` : '';
   return [
     fact('records', formatSize(loadBytes) + stored),
     fact('written', `${formatSize(writtenBytes)} since its start${amplified}`),
-    fact('deletes', `${formatShare(tombstoneShare ?? 0)} of the records`),
+    fact('deletes', `${share} of the records${space}`),
   ];
 }
