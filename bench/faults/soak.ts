@@ -59,7 +59,8 @@ function report(problem: string): void {
   if (++reports <= REPORTS_MAX) print(problem);
 }
 
-function sampleOf(seconds: number, calls: Tally): Sample {
+async function sampleOf(seconds: number, calls: Tally): Promise<Sample> {
+  const tombstones = await cluster.metricSums('kv_namespace_tombstones');
   return {
     seconds,
     nodes: NODES.map((name, at) => ({
@@ -67,6 +68,7 @@ function sampleOf(seconds: number, calls: Tally): Sample {
       memoryMiB: rounded(memoryBytes(cluster.pids[at]!) / MIB),
       descriptors: descriptorCount(cluster.pids[at]!),
       diskMiB: rounded(bytesUnder(cluster.directoryOf(name)) / MIB),
+      tombstones: tombstones[at] ?? NaN,
     })),
     backupsMiB: rounded(bytesUnder(backupDir) / MIB),
     writeP99Ms: rounded(calls.of('write').percentile(99)),
@@ -75,13 +77,14 @@ function sampleOf(seconds: number, calls: Tally): Sample {
 }
 
 function progressOf({ seconds, nodes, backupsMiB, writeP99Ms, readP99Ms }: Sample): string {
-  const each = (field: 'memoryMiB' | 'descriptors' | 'diskMiB'): string =>
+  const each = (field: 'memoryMiB' | 'descriptors' | 'diskMiB' | 'tombstones'): string =>
     nodes.map((node) => Math.round(node[field])).join(' ');
   return [
     `minute ${rounded(seconds / 60)} of ${options.durationMs / 60_000}`,
     `memory ${each('memoryMiB')} MiB`,
     `descriptors ${each('descriptors')}`,
     `disk ${each('diskMiB')} MiB`,
+    `tombstones ${each('tombstones')}`,
     `backups ${Math.round(backupsMiB)} MiB`,
     `p99 write ${writeP99Ms} read ${readP99Ms} ms`,
     `failed ${all.failed + all.missed}`,
@@ -109,7 +112,7 @@ async function measure(): Promise<readonly Sample[]> {
     all.merge(calls.toData());
     if (number > count / 2) lastHalf.merge(calls.toData());
     else workload.byMode = new Tally();
-    const sample = sampleOf(dueMs / 1_000, calls);
+    const sample = await sampleOf(dueMs / 1_000, calls);
     samples.push(sample);
     // These are not judged. They are totals, and tell a busy machine from a slow store.
     const counts = {
@@ -192,6 +195,7 @@ const modes = options.modes.map((mode) => ({
 printReport('each mode in the last half', modes, options);
 const result = {
   keys,
+  newKeys: workload.newKeys,
   ...counts,
   lastHalfWriteP99Ms: rounded(lastHalf.of('write').percentile(99)),
   lastHalfReadP99Ms: rounded(lastHalf.of('read').percentile(99)),

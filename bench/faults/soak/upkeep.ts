@@ -9,6 +9,8 @@ import { defaultEnvironment } from '../../support/real-cluster.js';
 import { MODES } from './workload.js';
 
 const BACKUPS_KEPT = 3;
+/** Expired values are purged after it, so their number is level long before the second half. */
+const HINT_WINDOW = '5m';
 const COMMAND_MS = 600_000;
 
 interface UpkeepParts {
@@ -31,6 +33,7 @@ export class Upkeep {
   }
 
   async createNamespaces(): Promise<void> {
+    await this.#command('cluster', 'settings', '--hint-window', HINT_WINDOW, '--yes');
     for (const mode of MODES) await this.#command('namespace', 'create', mode, '--mode', mode);
   }
 

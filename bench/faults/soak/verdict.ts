@@ -6,6 +6,7 @@ interface NodeSample {
   readonly memoryMiB: number;
   readonly descriptors: number;
   readonly diskMiB: number;
+  readonly tombstones: number;
 }
 
 /** One line of the samples file. Latencies cover the time since the previous sample. */
@@ -37,6 +38,7 @@ export function trendsOf(samples: readonly Sample[]): readonly Trend[] {
     ...ofNodes('memoryMiB', SPACE),
     ...ofNodes('descriptors', DESCRIPTORS),
     ...ofNodes('diskMiB', SPACE),
+    ...ofNodes('tombstones', SPACE),
     trend('backupsMiB', SPACE, (one) => one.backupsMiB),
     trend('writeP99Ms', LATENCY, (one) => one.writeP99Ms),
     trend('readP99Ms', LATENCY, (one) => one.readP99Ms),

@@ -26,8 +26,8 @@ interface Key extends Expected {
 type CallOptions = Partial<{ timeoutMs: number; level: 'all' }>;
 
 /**
- * Overwrites, deletes and reads a fixed set of keys, and checks every read. Nodes keep tombstones
- * for ten days, so with ever new keys a correct store would grow for that long.
+ * Overwrites, deletes and reads keys, and checks every read. A new key takes the place of one that has
+ * expired, except in `siblings` mode, where its tombstone would stay for the whole grace period.
  */
 export class Workload {
   wrongReads = 0;
@@ -35,7 +35,9 @@ export class Workload {
   byMode = new Tally();
   readonly #client: KvClient;
   readonly #data: DataSet;
-  readonly #keys: readonly Key[];
+  readonly #keys: Key[];
+  /** The expired keys that were replaced. They must stay absent through their purge. */
+  readonly #retired: Key[] = [];
   readonly #report: (line: string) => void;
   #writes = 0;
 
@@ -48,13 +50,11 @@ export class Workload {
     this.#client = client;
     this.#data = data;
     this.#report = report;
-    this.#keys = Array.from({ length: data.keys }, (_, n) => ({
-      name: `soak:${n}`,
-      namespace: modes[n % modes.length]!,
-      last: undefined,
-      doubtful: [],
-      isBusy: false,
-    }));
+    this.#keys = Array.from({ length: data.keys }, (_, n) => newKey(n, modes[n % modes.length]!));
+  }
+
+  get newKeys(): number {
+    return this.#retired.length;
   }
 
   async fill(): Promise<void> {
@@ -62,9 +62,11 @@ export class Workload {
   }
 
   async call(kind: 'read' | 'write'): Promise<void> {
-    let key: Key;
-    do key = this.#keys[randomInt(this.#keys.length)]!;
-    while (key.isBusy);
+    let at: number;
+    do at = randomInt(this.#keys.length);
+    while (this.#keys[at]!.isBusy);
+    if (kind === 'write') this.#replaceIfExpired(at);
+    const key = this.#keys[at]!;
     key.isBusy = true;
     const startMs = performance.now();
     try {
@@ -78,7 +80,7 @@ export class Workload {
   /** Reads every key, from all replicas where its mode has levels. Returns how many reads failed. */
   async verify(): Promise<number> {
     let unread = 0;
-    await eachAtOnce(this.#keys, AT_ONCE, async (key) => {
+    await eachAtOnce([...this.#keys, ...this.#retired], AT_ONCE, async (key) => {
       const options: CallOptions = key.namespace === 'serial' ? {} : { level: 'all' };
       await this.#read(key, options).catch((error: unknown) => {
         unread += 1;
@@ -86,6 +88,14 @@ export class Workload {
       });
     });
     return unread;
+  }
+
+  #replaceIfExpired(at: number): void {
+    const key = this.#keys[at]!;
+    const { endMs = 0, ttlMs = Infinity } = key.last ?? {};
+    if (key.namespace === 'siblings' || Date.now() < endMs + ttlMs) return;
+    this.#keys[at] = newKey(this.#keys.length + this.#retired.length, key.namespace);
+    this.#retired.push(key);
   }
 
   /** Returns the context of a key in siblings mode. */
@@ -125,4 +135,8 @@ export class Workload {
       throw error;
     }
   }
+}
+
+function newKey(number: number, namespace: Mode): Key {
+  return { name: `soak:${number}`, namespace, last: undefined, doubtful: [], isBusy: false };
 }

@@ -7,7 +7,14 @@ import {
   type Sample,
 } from '../../../bench/faults/soak/verdict.js';
 
-type Field = 'memoryMiB' | 'descriptors' | 'diskMiB' | 'backupsMiB' | 'writeP99Ms' | 'readP99Ms';
+type Field =
+  | 'memoryMiB'
+  | 'descriptors'
+  | 'diskMiB'
+  | 'tombstones'
+  | 'backupsMiB'
+  | 'writeP99Ms'
+  | 'readP99Ms';
 type Curves = Partial<Record<Field, (minute: number) => number>>;
 
 const COUNTS: Counts = {
@@ -23,8 +30,8 @@ function samplesOf(curves: Curves): readonly Sample[] {
     return {
       seconds: 10 * (at + 1),
       nodes: [
-        { name: 'n1', memoryMiB: 100, descriptors: 100, diskMiB: 100 },
-        { name: 'n2', memoryMiB, descriptors, diskMiB },
+        { name: 'n1', memoryMiB: 100, descriptors: 100, diskMiB: 100, tombstones: 100 },
+        { name: 'n2', memoryMiB, descriptors, diskMiB, tombstones: of('tombstones') },
       ],
       backupsMiB: of('backupsMiB'),
       writeP99Ms: of('writeP99Ms'),
@@ -52,6 +59,7 @@ describe('the verdict of the soak benchmark', () => {
     ['n2 memoryMiB', { memoryMiB: (minute) => 200 + minute }],
     ['n2 descriptors', { descriptors: (minute) => 60 + Math.floor(minute / 5) }],
     ['n2 diskMiB', { diskMiB: (minute) => 300 + 40 * (minute % 7) + 3 * minute }],
+    ['n2 tombstones', { tombstones: (minute) => 3000 + 600 * minute }],
     ['backupsMiB', { backupsMiB: (minute) => 50 * minute }],
     ['writeP99Ms', { writeP99Ms: (minute) => (minute > 95 ? 9 : 5) }],
     ['readP99Ms', { readP99Ms: (minute) => 2 ** (minute / 30) }],
@@ -61,7 +69,7 @@ describe('the verdict of the soak benchmark', () => {
 
   it('finds nothing level without samples in both quarters', () => {
     const trends = trendsOf(samplesOf({}).slice(-1));
-    expect(trends.map(({ isLevel }) => isLevel)).toEqual(Array(9).fill(false));
+    expect(trends.map(({ isLevel }) => isLevel)).toEqual(Array(11).fill(false));
   });
 
   it.each([
