@@ -237,6 +237,8 @@ export interface LogRemovals {
 /** Maintenance operations on a record log. */
 export interface LogUpkeep {
   removals(): LogRemovals;
+  /** Says that the values which expired before this time are garbage. It only saves lookups, so it may be wrong. */
+  noteSwept(beforeMs: number): void;
   /**
    * Collects the existing garbage. Resolves early if the signal aborts.
    * @throws KvError KV_STORE_FAILED

@@ -12,6 +12,7 @@ import type { Stamp } from '../core/version/version.js';
 import type { Clock } from '../env/clock.js';
 import type { NodeEnv } from '../env/env.js';
 import type { Counter, Metrics } from '../env/metrics.js';
+import type { LogUpkeep } from '../env/storage.js';
 import type { TaskGroup } from '../env/task-group.js';
 import { PACE, type Pace } from '../pacing/pace-limits.js';
 import { Pacer } from '../pacing/pacer.js';
@@ -39,6 +40,7 @@ export interface SweeperParts {
   readonly store: BackgroundStore;
   /** Counts the expiring values that clients have added. */
   readonly added?: AddedRecords;
+  readonly recordLog?: Pick<LogUpkeep, 'noteSwept'>;
   readonly hlc: Pick<HlcService, 'ownMs' | 'leadMs'>;
   /** Whether the local clock has been compared with a peer's, or the node has no peers. */
   readonly isCompared: () => boolean;
@@ -134,6 +136,7 @@ export class Sweeper {
       else this.#pace.advance(page.isHeldUp ? 0 : page.entries);
       if (longestMs > 0) this.#countWritesLike(longestMs);
       if (page.sizeBytes > 0) this.#parts.expiry?.observe(page.newestMs ?? 0);
+      if (page.oldestMs !== undefined) this.#parts.recordLog?.noteSwept(page.oldestMs);
       this.#metrics.lag.set(this.#behindMs() / 1000);
       entries = this.#pace.step(entriesWhenBehind(this.#behindMs()));
       this.#cursor = page.next ?? this.#cursor;

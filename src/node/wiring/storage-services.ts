@@ -136,6 +136,7 @@ function wireUpkeep(
     hlc,
     expiry,
     added: store.added,
+    recordLog: store.engine.logUpkeep(),
     isCompared: () => hlc.isCompared(),
     settings: late.settings,
   });

@@ -3,7 +3,7 @@ import { writeU16be, writeU32be, writeU48be } from '../../stdx/bytes.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import * as codec from './frame.js';
 import type { FrameOperation, ReplacedRecord } from './frame.js';
-import { HEAD_BYTES, headOf, INLINE_BYTES, type Place } from './index-entry.js';
+import { HEAD_BYTES, headOf, isCopiedToIndex, type Place } from './index-entry.js';
 
 type PutOperation = Extract<FrameOperation, { readonly kind: 'put' }>;
 
@@ -61,7 +61,7 @@ export class FrameWriter {
     const { key, value, original } = operation;
     const { length } = value;
     const savedBytes = original?.savedBytes ?? 0;
-    const head = original?.head ?? (length < INLINE_BYTES ? undefined : headOf(value));
+    const head = original?.head ?? (isCopiedToIndex(key, value) ? undefined : headOf(value));
     const op = head === undefined ? codec.PUT : codec.PUT_LARGE;
     this.#beginEntry(op, key, original && codec.SNAPPY);
     const place = { segment, position: position + this.#bodyAt, length, savedBytes, head };
@@ -144,7 +144,7 @@ function sizeOf(operations: readonly FrameOperation[]): {
     directoryBytes += codec.ENTRY + (operation.kind === 'drop' ? 0 : operation.key.length);
     switch (operation.kind) {
       case 'put': {
-        const headBytes = operation.value.length < INLINE_BYTES ? 0 : HEAD_BYTES;
+        const headBytes = isCopiedToIndex(operation.key, operation.value) ? 0 : HEAD_BYTES;
         directoryBytes += codec.PUT_FIELDS + (operation.original ? codec.SNAPPY_FIELDS : headBytes);
         bodyBytes += operation.value.length;
         break;

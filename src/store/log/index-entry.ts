@@ -1,8 +1,9 @@
-import { RECORD_HEAD } from '../../core/version/record-codec.js';
+import { expiryOfRecord, RECORD_HEAD, versionOfRecord } from '../../core/version/record-codec.js';
 import type { Place } from '../../env/storage.js';
 import { concatBytes, readU32be, writeU32be } from '../../stdx/bytes.js';
 import { crc32c } from '../../stdx/crc32c.js';
 import { transientBytes } from '../../stdx/transient-bytes.js';
+import { isDataKey } from './record-keys.js';
 
 export type { Place };
 
@@ -38,8 +39,20 @@ const ENTRY = FIXED + 4;
 
 export const HEAD_BYTES = RECORD_HEAD.start + RECORD_HEAD.end;
 
-/** Values below this size are also stored in the index, so reading them takes one lookup. */
+/** Most values below this size are also stored in the index, so reading them takes one lookup. */
 export const INLINE_BYTES = 512;
+
+/** The index would write and compact its copy of such a record only to replace it soon after. */
+const SHORT_LIVED = { minBytes: 128, maxLifetimeMs: 3_600_000 };
+
+/** Whether the index gets a copy of a value, or only its head. Readers accept either at any size. */
+export function isCopiedToIndex(key: Uint8Array, value: Uint8Array): boolean {
+  if (value.length >= INLINE_BYTES) return false;
+  if (value.length < SHORT_LIVED.minBytes || !isDataKey(key)) return true;
+  const expiresAtMs = expiryOfRecord(value);
+  if (expiresAtMs === undefined) return true;
+  return expiresAtMs - versionOfRecord(value).ms > SHORT_LIVED.maxLifetimeMs;
+}
 
 /** Encodes an index entry. For a large value, it uses `place.head` and ignores `value`. */
 export function encodeIndexEntry(key: Uint8Array, value: Uint8Array, place: Place): Uint8Array {

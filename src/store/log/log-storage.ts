@@ -193,6 +193,10 @@ export class LogStorage extends LogReads implements RecordStorage, LogUpkeep {
     return this.#removals;
   }
 
+  noteSwept(beforeMs: number): void {
+    this.#collector.sweptMs = beforeMs;
+  }
+
   async reclaim(signal: AbortSignal): Promise<void> {
     const { log, table, limits } = this.#parts;
     const { bytes, liveBytes } = table.at(log.end.segment);

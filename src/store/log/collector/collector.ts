@@ -104,6 +104,8 @@ const CREDIT_PER_PASS = 0.4;
  * The garbage of removed ranges is outside the ratio, and is collected when there is no other work.
  */
 export class Collector {
+  /** The sweep has replaced the values that expired before this time. */
+  sweptMs = 0;
   readonly #parts: CollectorParts;
   readonly #tasks: TaskGroup;
   /** Live bytes of the segments that hold a corrupt record. A segment is retried when its count changes. */
@@ -352,7 +354,12 @@ export class Collector {
     const oldest = this.#parts.table.all()[0]!.number;
     const keyFileBytes = this.#parts.keyFiles.lengthOf(victim.number);
     const growthBytes = this.#space.growthBytes - victim.liveBytes;
-    const shared = { pacer: this.#pacer, bitmaps: this.#bitmaps, growthBytes };
+    const shared = {
+      pacer: this.#pacer,
+      bitmaps: this.#bitmaps,
+      sweptMs: this.sweptMs,
+      growthBytes,
+    };
     return new Evacuation({ victim, oldest, keyFileBytes, ...shared, ...this.#parts });
   }
 

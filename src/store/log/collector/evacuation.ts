@@ -1,3 +1,4 @@
+import { expiryOfRecord } from '../../../core/version/record-codec.js';
 import type { LogFolder, Storage } from '../../../env/storage.js';
 import type { Pacer } from '../../../pacing/pacer.js';
 import { cacheHash } from '../../../stdx/byte-cache.js';
@@ -15,7 +16,7 @@ import { decodeIndexEntry, isSamePlace, plainLength, type Place } from '../index
 import type { LogLimits } from '../log-limits.js';
 import type { KnownPlace } from '../place-cache.js';
 import type { RangeRemovals } from './range-removals.js';
-import { keepsRemoval, isWholeValue, RECORD_RANGES } from '../record-keys.js';
+import { isDataKey, keepsRemoval, isWholeValue, RECORD_RANGES } from '../record-keys.js';
 import { SegmentReader } from '../segment-reader.js';
 import type { Segment } from '../segment-table.js';
 
@@ -56,6 +57,8 @@ export interface EvacuationParts {
   readonly removals: Pick<RangeRemovals, 'isDoomed' | 'discard' | 'isRemoved' | 'dropped'>;
   /** The room for what decompression adds to the moved values. */
   readonly growthBytes: number;
+  /** The sweep has replaced the values that expired before this time. */
+  readonly sweptMs: number;
   readonly victim: Segment;
   readonly keyFileBytes: number;
   /** Number of the oldest segment of the log. */
@@ -172,17 +175,20 @@ export class Evacuation {
     }
   }
 
-  /** Marks the segment's records that the index points to. Those of removed ranges need no lookup. */
+  /** Marks the segment's records that the index points to. Swept values and removed ranges need no lookup. */
   markByFrames(): AsyncGenerator<EvacuationStep, void, undefined> {
-    const { removals } = this.#parts;
+    const { removals, sweptMs } = this.#parts;
     return this.#markWhere((key, place) => {
-      if (!removals.isRemoved(key, place.segment)) return !this.#isKnownDead(key, place);
+      const expiresAtMs = isDataKey(key) ? place.head && expiryOfRecord(place.head) : undefined;
+      const isSwept = expiresAtMs !== undefined && expiresAtMs < sweptMs;
+      if (!isSwept && !removals.isRemoved(key, place.segment))
+        return !this.#isKnownDead(key, place);
       this.hasSkipped = true;
       return false;
     });
   }
 
-  /** Looks up the records that `markByFrames` took for removed. An earlier release may have brought them back. */
+  /** Looks up the records that `markByFrames` took for removed. A repair or an earlier release may have brought them back. */
   markSkipped(): AsyncGenerator<EvacuationStep, void, undefined> {
     return this.#markWhere(
       (key, place) => !this.#isMarked(place) && !this.#isKnownDead(key, place),
