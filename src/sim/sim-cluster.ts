@@ -45,6 +45,7 @@ export interface SimClientOptions extends Partial<
     | 'dc'
     | 'rack'
     | 'endpoints'
+    | 'namespace'
     | 'routing'
     | 'timeoutMs'
     | 'failFast'
