@@ -1,9 +1,10 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
+import { DEFAULT_SETTINGS, SETTINGS } from '../../../src/core/settings.js';
 import { parseDuration } from '../../../src/stdx/duration.js';
 import { ROOT } from '../../../test/support/processes/staged-process.js';
-import { numberOf, positiveOf, sizeOf } from '../../support/flags.js';
+import { BadOption, numberOf, positiveOf, sizeOf } from '../../support/flags.js';
 
 export type Options = ReturnType<typeof optionsOf>;
 
@@ -25,17 +26,20 @@ export function optionsOf(args: string[]) {
     },
   });
   if (values.mode !== 'lww' && values.mode !== 'serial')
-    throw new Error(`--mode must be lww or serial, not "${values.mode}"`);
+    throw new BadOption(`--mode must be lww or serial, not "${values.mode}"`);
   const launcher = resolve(values.build, 'bin/run.js');
   if (!existsSync(launcher))
-    throw new Error(`--build must be a checkout of kv that has been built, not "${values.build}"`);
+    throw new BadOption(`--build must be a checkout of kv that has been built, not "${values.build}"`);
+  const hintWindowMs = durationOf('--hint-window', values['hint-window']);
+  if (hintWindowMs < SETTINGS['hint-window'].min || hintWindowMs >= DEFAULT_SETTINGS.graceMs)
+    throw new BadOption('--hint-window must be at least 10s, and below the default grace');
   return {
     isSerial: values.mode === 'serial',
     rate: values.rate === undefined ? undefined : positiveOf('--rate', values.rate),
     durationMs: 60_000 * positiveOf('--minutes', values.minutes),
     controlMs: 60_000 * numberOf('--control-minutes', values['control-minutes']),
     ttlMs: durationOf('--ttl', values.ttl),
-    hintWindowMs: durationOf('--hint-window', values['hint-window']),
+    hintWindowMs,
     valueBytes: sizeOf('--size', values.size),
     nodes: Math.ceil(positiveOf('--nodes', values.nodes)),
     launcher,
@@ -46,5 +50,5 @@ export function optionsOf(args: string[]) {
 function durationOf(name: string, text: string): number {
   const ms = parseDuration(text);
   if (ms !== undefined && ms > 0) return ms;
-  throw new Error(`${name} must be a duration such as 2m, not "${text}"`);
+  throw new BadOption(`${name} must be a duration such as 2m, not "${text}"`);
 }
