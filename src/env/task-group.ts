@@ -10,6 +10,8 @@ export interface Loop<T> {
   readonly firstMs?: number;
   /** The pause after a turn, which may depend on how the turn ended. */
   readonly restMs: number | ((outcome: T | KvError) => number);
+  /** Returns a signal that ends the pause after a turn early. */
+  readonly wake?: () => AbortSignal;
   /** Reports a failed turn, unless the group is stopping. Without it, a failure is a bug. */
   readonly onError?: (error: KvError) => void;
 }
@@ -59,7 +61,7 @@ export class TaskGroup {
   }
 
   /** Runs a loop until the group stops. */
-  repeat<T>(name: string, { turn, firstMs, restMs, onError }: Loop<T>): void {
+  repeat<T>(name: string, { turn, firstMs, restMs, wake, onError }: Loop<T>): void {
     this.spawn(name, async () => {
       if (firstMs !== undefined) await this.pause(firstMs);
       while (!this.isStopping()) {
@@ -71,7 +73,8 @@ export class TaskGroup {
           if (!this.isStopping()) onError(error);
           outcome = error;
         }
-        await this.pause(this.#shared(typeof restMs === 'number' ? restMs : restMs(outcome)));
+        const delayMs = this.#shared(typeof restMs === 'number' ? restMs : restMs(outcome));
+        await pause(this.#clock, delayMs, this.signal, wake?.());
       }
     });
   }

@@ -78,11 +78,13 @@ export const REPAIR_LIMITS = {
   /** Initial and maximum exponential backoff for a request rejected as overloaded. */
   refusedMs: 500,
   refusedMaxMs: 4_000,
-  /**
-   * Interval for polling an owner about dirty slots, and the timeout before moving on to other
-   * slots.
-   */
-  markPollMs: 5_000,
+  /** The pause of an idle node between repairs that are requested or overdue. */
+  pressedRestMs: 10,
+  /** Interval between checks for dirty slots that can be repaired. */
+  markCheckMs: 1_000,
+  /** Interval for polling an owner about dirty slots. It doubles while none gets repaired. */
+  markPollMs: { min: 50, max: 5_000 },
+  /** The timeout before moving on to other dirty slots. */
   markWaitMs: 10 * 60_000,
   /** Repair jobs per node: running concurrently, and retained. */
   jobs: 4,

@@ -51,14 +51,25 @@ export class DirtySlotRepair {
   /** The slot number at which the next search starts. */
   #turn = 0;
   #hasReported = false;
+  #pollMs: number = REPAIR_LIMITS.markCheckMs;
 
   constructor(parts: DirtySlotRepairParts) {
     this.#parts = parts;
   }
 
   start(): void {
-    const { markPollMs: restMs } = REPAIR_LIMITS;
-    this.#parts.tasks.repeat('dirty slots', { firstMs: restMs, restMs, turn: () => this.#check() });
+    this.#parts.tasks.repeat('dirty slots', {
+      firstMs: REPAIR_LIMITS.markCheckMs,
+      restMs: () => this.#restMs(),
+      turn: () => this.#check(),
+    });
+  }
+
+  #restMs(): number {
+    const { markCheckMs, markPollMs } = REPAIR_LIMITS;
+    const restMs = Math.min(this.#pollMs, this.#pending ? markPollMs.max : markCheckMs);
+    this.#pollMs = 2 * restMs;
+    return restMs;
   }
 
   async #check(): Promise<void> {
@@ -107,6 +118,7 @@ export class DirtySlotRepair {
     const runs = some.map(runOf);
     const request = { kind: 'mend', runs, since: undefined } as const;
     const { boot, nowMs } = await callPartner(partner, request, 'mended');
+    this.#pollMs = REPAIR_LIMITS.markPollMs.min;
     const untilMs = this.#parts.clock.monotonicMs() + REPAIR_LIMITS.markWaitMs;
     return { owner, slots: some, since: { boot, nowMs }, untilMs };
   }
@@ -121,6 +133,7 @@ export class DirtySlotRepair {
     const isDone = (i: number): boolean => (beganMs[i] ?? -1) > since.nowMs;
     const done = some.filter((_, i) => isDone(i));
     const left = some.filter((_, i) => !isDone(i));
+    if (done.length > 0) this.#pollMs = REPAIR_LIMITS.markPollMs.min;
     const cleared = await this.#parts.marks().clear(done);
     const { count } = this.#parts.marks();
     if (cleared > 0)

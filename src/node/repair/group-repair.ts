@@ -52,6 +52,8 @@ export interface GroupRepairOptions {
   readonly isRequested?: boolean | undefined;
   /** The repair fails as soon as it finds a difference. */
   readonly expectsEqual?: boolean | undefined;
+  /** Once it aborts, differing slots are repaired without waiting for writes in flight. */
+  readonly hurry?: AbortSignal | undefined;
   /** Owners that are left out, as if they were down. */
   readonly without?: readonly NodeId[] | undefined;
   /** What `copyLogs` has achieved for a plan's transfer. */
@@ -144,7 +146,7 @@ export class GroupRepairs {
     tries: Tries,
   ): Promise<GroupRepairEnd> {
     const { metadata, clock } = this.#parts;
-    const { signal, onStep, onDone, expectsEqual } = options;
+    const { signal, onStep, onDone, expectsEqual, hurry } = options;
     const view = metadata.current();
     if (view === undefined || !view.metadata.opened) return 'alone';
     // Requests carry the current epoch, so replicas could not detect that a stale group omits an
@@ -181,7 +183,7 @@ export class GroupRepairs {
     const steps = { partners: queried, isPurge: watermarkMs > 0, pace: paces.bulkPace };
     const merges = holdsSets(view, group);
     const isRestoring = unfinishedByNode(view.metadata) !== undefined;
-    const known = { expectsEqual, filled: options.copied?.filledOf(group) };
+    const known = { expectsEqual, hurry, filled: options.copied?.filledOf(group) };
     const repair = new RangeRepair(
       { runs, partners, isWhole, watermarkMs, isMoving, gainers, merges, isRestoring, ...known },
       {
@@ -240,8 +242,8 @@ export class GroupRepairs {
     const checkpoint = (): void => {
       if (signal.aborted) throw new KvError('KV_NOT_READY', 'the repair was stopped');
     };
-    const wait = async (delayMs: number): Promise<void> => {
-      await pause(this.#parts.clock, delayMs, signal);
+    const wait = async (delayMs: number, hurry?: AbortSignal): Promise<void> => {
+      await pause(this.#parts.clock, delayMs, signal, hurry);
       checkpoint();
     };
     return { checkpoint, wait };

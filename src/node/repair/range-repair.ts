@@ -56,6 +56,8 @@ export interface RangeRepairPlan {
   readonly isMoving?: boolean | undefined;
   /** The repair fails as soon as it finds a difference. */
   readonly expectsEqual?: boolean | undefined;
+  /** Once it aborts, differing slots are repaired without waiting for writes in flight. */
+  readonly hurry?: AbortSignal | undefined;
   /** The namespace holds sibling sets. */
   readonly merges?: boolean | undefined;
   /** A restore by node is unfinished. See src/restore/by-node/BY-NODE.md. */
@@ -79,7 +81,7 @@ export interface RangeRepairParts {
   /** Called with the running totals whenever the repair makes progress. */
   readonly onDone?: ((soFar: RangeRepairResult) => void) | undefined;
   /** Waits for `delayMs`, or until the repair is aborted. */
-  readonly pause: (delayMs: number) => Promise<void>;
+  readonly pause: (delayMs: number, hurry?: AbortSignal) => Promise<void>;
   /** Waits until the rate limit allows `bytes` more. Rejects if the repair is aborted. */
   readonly pace: (bytes: number) => Promise<void>;
   /** Like `pace`, for bulk copies to a partner that lacks most of a range. */
@@ -254,7 +256,7 @@ export class RangeRepair {
     // help.
     if (this.#plan.isMoving !== true) {
       this.#step('wait');
-      await this.#parts.pause(REPAIR_LIMITS.settleMs);
+      await this.#parts.pause(REPAIR_LIMITS.settleMs, this.#plan.hurry);
       await this.#awaitHints();
     }
     this.#step('sync');

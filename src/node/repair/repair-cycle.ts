@@ -2,6 +2,7 @@ import { unfinishedByNode } from '../../core/backup/restore-state.js';
 import { KvError } from '../../core/errors.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
+import { isLate } from '../../core/repair/oldest-repair.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { RepairReport } from '../../core/repair/repair-views.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
@@ -14,7 +15,7 @@ import type { GroupRepairEnd } from './group-repair.js';
 import type { Recovery } from './recovery.js';
 import { groupingSteps } from './repair-groups.js';
 import type { RepairMetrics } from './repair-metrics.js';
-import { freshProgress, type RepairProgress } from './repair-progress.js';
+import { freshProgress, isRequested, type RepairProgress } from './repair-progress.js';
 import type { LastRepairedReply } from './repair-replica.js';
 import { RepairScheduler, type RepairSchedulerParts } from './repair-scheduler.js';
 
@@ -46,6 +47,10 @@ export class RepairCycle {
     | undefined;
   /** The groups whose slots all have a repair time. */
   #timed: readonly RepairProgress[] | undefined;
+  /** Aborts when a repair is requested during this turn, or during the pause after it. */
+  #request = new AbortController();
+  /** Whether this turn has completed a repair that the cluster's health waits for. */
+  #wasPressing = false;
 
   constructor(parts: RepairCycleParts) {
     this.#parts = parts;
@@ -57,6 +62,7 @@ export class RepairCycle {
       turn: () => this.#repairNextDue(),
       firstMs: this.#restMs(false),
       restMs: (hasMoved) => this.#restMs(hasMoved === true),
+      wake: () => this.#request.signal,
     });
   }
 
@@ -64,12 +70,23 @@ export class RepairCycle {
    * Reports recovery progress and the age of the least recently repaired range, if there is one.
    */
   report(): RepairReport {
-    const { times, hlc, cycleMs, recovery, metadata } = this.#parts;
+    const { cycleMs, recovery, metadata } = this.#parts;
     // Regrouping in the background may report the previous ring's age for a moment. A recovery must
     // miss no range, so it regroups at once.
     if (recovery.isOver() && this.#known.length > 0)
       void inBackground(this.#parts, this.#learnGroups());
     else allSteps(this.#learnGroups());
+    // No data can be lost before the first write.
+    const isOpened = metadata.current()?.metadata.opened === true;
+    return {
+      repairOldestAgeMs: this.#oldestAgeMs(),
+      repairCycleMs: cycleMs,
+      recovery: isOpened ? recovery.report(this.#known.map(({ group }) => group)) : undefined,
+    };
+  }
+
+  #oldestAgeMs(): number | undefined {
+    const { times, hlc } = this.#parts;
     const nowMs = hlc.ownMs();
     let oldestAgeMs: number | undefined;
     for (const { group } of this.#known) {
@@ -78,13 +95,7 @@ export class RepairCycle {
       const atMs = times.oldest(group.namespace, group.runs);
       if (atMs > 0) oldestAgeMs = Math.max(oldestAgeMs ?? 0, nowMs - atMs);
     }
-    // No data can be lost before the first write.
-    const isOpened = metadata.current()?.metadata.opened === true;
-    return {
-      repairOldestAgeMs: oldestAgeMs,
-      repairCycleMs: cycleMs,
-      recovery: isOpened ? recovery.report(this.#known.map(({ group }) => group)) : undefined,
-    };
+    return oldestAgeMs;
   }
 
   /**
@@ -109,13 +120,15 @@ export class RepairCycle {
       const wholeTimes = touched.map(({ wholeMs }) => wholeMs);
       return wholeTimes.length === 0 ? -1 : Math.min(...wholeTimes);
     });
+    if (sinceMs === undefined) this.#request.abort();
     return { nowMs, beganMs };
   }
 
   /** After a repair that transferred records, the next range probably lacks some too: rest less. */
   #restMs(hasMoved: boolean): number {
-    const { cycleMs, recovery } = this.#parts;
-    const { catchUpPollMs, pollMs } = REPAIR_LIMITS;
+    const { cycleMs, recovery, background } = this.#parts;
+    const { catchUpPollMs, pollMs, pressedRestMs } = REPAIR_LIMITS;
+    if (this.#wasPressing) return background?.isYielding ? catchUpPollMs : pressedRestMs;
     const turnMs = cycleMs / Math.max(1, this.#known.length);
     return Math.min(hasMoved || !recovery.isOver() ? catchUpPollMs : pollMs, turnMs);
   }
@@ -123,6 +136,8 @@ export class RepairCycle {
   /** Runs the next repair that is due. Returns whether it transferred records. */
   async #repairNextDue(): Promise<boolean> {
     let next: RepairProgress | undefined;
+    this.#wasPressing = false;
+    if (this.#request.signal.aborted) this.#request = new AbortController();
     try {
       await this.#parts.times.recover();
       await inBackground(this.#parts, this.#learnGroups());
@@ -141,11 +156,16 @@ export class RepairCycle {
   }
 
   async #repair(next: RepairProgress): Promise<boolean> {
-    const { clock, repairs, tasks } = this.#parts;
+    const { clock, repairs, tasks, background, cycleMs } = this.#parts;
+    const ageMs = this.#oldestAgeMs() ?? 0;
+    const isPressing = isRequested(next) || isLate({ ageMs, cycleMs });
     const startMs = clock.monotonicMs();
     next.triedMs = startMs;
     const boots = this.#turns.bootsOf(next);
-    const options = { signal: tasks.signal, bytesPerSecond: PACE.repair.max };
+    // A node without clients has no writes in flight to wait for.
+    const pressed = isPressing ? AbortSignal.abort() : this.#request.signal;
+    const hurry = background?.isYielding ? undefined : pressed;
+    const options = { signal: tasks.signal, bytesPerSecond: PACE.repair.max, hurry };
     const end = await repairs.run(next.group, { without: this.#listLeftToPlan(next), ...options });
     next.doneMs = startMs;
     if (end === 'alone') return false;
@@ -159,6 +179,7 @@ export class RepairCycle {
     next.repairedMs = startMs;
     next.wholeMs = startMs;
     next.boots = boots;
+    this.#wasPressing = isPressing;
     return end.sent > 0;
   }
 
@@ -166,10 +187,11 @@ export class RepairCycle {
    * Returns the nodes that gain a group's slots, unless a repair among all owners was requested.
    * The plan fills them, and a regular repair would copy the same records outside the stream limit.
    */
-  #listLeftToPlan({ group, wantedMs, wholeMs }: RepairProgress): readonly NodeId[] {
+  #listLeftToPlan(progress: RepairProgress): readonly NodeId[] {
+    const { group } = progress;
     const view = this.#parts.metadata.current();
     const namespace = view?.metadata.namespaces.find(({ id }) => id === group.namespace);
-    const isWanted = wantedMs >= 0 && wantedMs >= wholeMs;
+    const isWanted = isRequested(progress);
     if (view === undefined || namespace === undefined || group.isMoving !== true || isWanted)
       return [];
     const oldOwners = group.runs.map(({ from }) => view.ownersOf(namespace, from * SLOT_SIZE).old);

@@ -31,3 +31,8 @@ export function freshProgress(key: string, group: RepairGroup, nowMs: number): R
   const never = Number.NEGATIVE_INFINITY;
   return { key, group, ...fresh, doneMs: never, triedMs: never, boots: '' };
 }
+
+/** Whether a repair was requested that no repair among all owners has served yet. */
+export function isRequested({ wantedMs, wholeMs }: RepairProgress): boolean {
+  return wantedMs >= 0 && wantedMs >= wholeMs;
+}

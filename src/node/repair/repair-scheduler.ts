@@ -4,7 +4,7 @@ import type { Steps } from '../../stdx/steps.js';
 import type { ContextParts } from '../services.js';
 import type { GroupRepairs } from './group-repair.js';
 import { driverOf, type RepairGroup } from './repair-groups.js';
-import type { RepairProgress } from './repair-progress.js';
+import { isRequested, type RepairProgress } from './repair-progress.js';
 import { isMisdated, type RepairTimes } from './repair-times.js';
 
 export interface RepairSchedulerParts extends ContextParts<'ownId' | 'clock' | 'liveness'> {
@@ -32,9 +32,9 @@ export class RepairScheduler {
    * Returns the next group to repair, if any.
    *
    * Regular repairs are infrequent and take priority, oldest first. Otherwise it picks an urgent
-   * group: one whose repair was requested, or whose owners are all up after an outage or restart.
-   * The least recently attempted goes first. Groups that failed go last, because they may keep
-   * failing.
+   * group: one whose repair was requested, or else one whose owners are all up after an outage or
+   * restart. The least recently attempted goes first. Groups that failed go last, because they may
+   * keep failing.
    */
   *next(known: readonly RepairProgress[]): Steps<RepairProgress | undefined> {
     const nowMs = this.#parts.clock.monotonicMs();
@@ -54,15 +54,15 @@ export class RepairScheduler {
       const oldest = nowMs < this.#nextTurnMs ? undefined : this.#pickRegular(mine);
       if (oldest !== undefined) due.push(oldest);
     }
-    const urgent = [...wanted, ...outdated];
     const regular = this.#pickRegular(due);
     if (regular !== undefined) {
       this.#nextTurnMs = nowMs + this.#parts.cycleMs / known.length;
       return regular;
     }
     // A flapping owner makes its groups urgent repeatedly, so rotate among them.
-    const fresh = urgent.filter(({ failures }) => failures === 0);
-    return minBy(fresh.length > 0 ? fresh : urgent, ({ triedMs }) => triedMs);
+    const fresh = [wanted, outdated].map((some) => some.filter(({ failures }) => failures === 0));
+    const urgent = fresh.find(({ length }) => length > 0) ?? [...wanted, ...outdated];
+    return minBy(urgent, ({ triedMs }) => triedMs);
   }
 
   /** Returns the latest known boot counts of a group's owners. */
@@ -106,10 +106,8 @@ export class RepairScheduler {
   }
 
   /** Whether all owners are up, and a repair was requested that no full repair has served yet. */
-  #isWanted({ group, wantedMs, wholeMs }: RepairProgress): boolean {
-    return (
-      wantedMs >= 0 && wantedMs >= wholeMs && group.owners.every((nodeId) => this.#isAlive(nodeId))
-    );
+  #isWanted(progress: RepairProgress): boolean {
+    return isRequested(progress) && progress.group.owners.every((id) => this.#isAlive(id));
   }
 
   /** Whether all owners are up, and one has restarted or been away since the last full repair. */

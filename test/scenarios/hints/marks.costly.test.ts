@@ -2,6 +2,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { REPAIR_MARKS } from '../../../src/node/hints/dirty-slots.js';
 import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
+import { addNamespace } from '../../support/redis/data-stage.js';
 
 let cluster: BootedCluster;
 
@@ -36,6 +37,44 @@ async function missOn(keys: readonly string[]): Promise<void> {
   const { hints } = cluster.at('n1').node;
   await cluster.run(hints.purge(hints.report()[0]?.target ?? ''));
 }
+
+it.each(['returns', 'is up already'])(
+  'an idle cluster repairs the slots of many namespaces within seconds if their owner %s',
+  async (owner) => {
+    const names = ['a', 'b', 'c', 'd', 'e'];
+    for (const name of names) await addNamespace(cluster, { name, mode: 'lww' });
+    await cluster.scheduler.advance(120_000);
+    cluster.kill('n4');
+    await cluster.until(() => cluster.sees('n1', 'n4') === 'down');
+    for (const namespace of names)
+      for (let i = 0; i < 20; i++)
+        await cluster.execute('n1', { kind: 'put', namespace, key: `k${i}`, value: 'v' });
+    const { hints } = cluster.at('n1').node;
+    const target = hints.report()[0]?.target ?? '';
+    if (owner !== 'returns') {
+      hints.pause(target);
+      await cluster.start('n4');
+      await cluster.scheduler.advance(60_000);
+    }
+    await cluster.run(hints.purge(target));
+    expect(counted('n1')).toBeGreaterThan(50);
+    if (owner === 'returns') await cluster.start('n4');
+    const beganMs = cluster.scheduler.nowMs();
+    await cluster.until(() => counted('n1') === 0);
+    expect(cluster.scheduler.nowMs() - beganMs).toBeLessThan(10_000);
+  },
+);
+
+it('an idle cluster that was off for days repairs its overdue ranges within seconds', async () => {
+  for (const name of ['a', 'b', 'c']) await addNamespace(cluster, { name, mode: 'lww' });
+  await cluster.scheduler.advance(120_000);
+  const nodes = ['n1', 'n2', 'n3', 'n4'];
+  for (const name of nodes) cluster.kill(name);
+  await cluster.scheduler.advance(5 * 86_400_000);
+  await Promise.all(nodes.map((name) => cluster.start(name)));
+  await cluster.scheduler.advance(10_000);
+  expect((await cluster.run(cluster.at('n1').node.admin.status())).alerts).toEqual([]);
+});
 
 describe('a dirty slot', () => {
   it('stays dirty while an owner is down, and is cleared once all owners are in sync', async () => {

@@ -16,7 +16,7 @@ it('clears the dirty slots of dropped namespaces, and repairs the others', async
   await under.scheduler.until(() => marks.has({ namespace: unheard, slot: 7 }), 1_000);
 
   node.marked.start();
-  await under.scheduler.advance(REPAIR_LIMITS.markPollMs + 1_000);
+  await under.scheduler.advance(REPAIR_LIMITS.markCheckMs + 1_000);
   expect(marks.from(0, 10)).toEqual([
     { namespace: orders, slot: 7 },
     { namespace: unheard, slot: 7 },
