@@ -1,10 +1,45 @@
 import { BUDGET, UPKEEP, type Pace, type UpkeepPace } from './pace-limits.js';
 import { Pacer, type PacerEnv } from './pacer.js';
 
-/** `maxOwed` is the most that the work may owe after its next step. */
-type Run = Readonly<Record<'sinceMs' | 'stepMs' | 'added' | 'owed' | 'maxOwed', number>>;
+/** How far upkeep is behind, from its first step until it has caught up. */
+interface Lag {
+  /** The times of the first step and of the latest. */
+  readonly sinceMs: number;
+  readonly stepMs: number;
+  /** The records that writes had added by the latest step. */
+  readonly added: number;
+  readonly owed: number;
+  /** The most that the work may owe after its next step. */
+  readonly maxOwed: number;
+}
+
+/** A step has dealt with `records`. By then, writes had added `added` records since startup. */
+type Sample = Readonly<Record<'stepMs' | 'added' | 'records', number>>;
 
 const { stopsYielding, slowsWrites, max, suspended } = UPKEEP.owed;
+
+/** owed = owed + perRecord × records added since the last step - records, from 0 to maxOwed */
+function nextLag(lag: Lag | undefined, { stepMs, added, records }: Sample): Lag {
+  if (lag === undefined) return { sinceMs: stepMs, stepMs, added, owed: 0, maxOwed: max };
+  const sum = lag.owed + UPKEEP.perRecord * (added - lag.added) - records;
+  const owed = Math.max(0, Math.min(lag.maxOwed, sum));
+  return { sinceMs: lag.sinceMs, stepMs, added, owed, maxOwed: max };
+}
+
+/**
+ * The urgency rises in two lines, which meet at `from`, where the writers begin to be slowed.
+ *
+ *     up to slowsWrites: from × min(1, owed / stopsYielding), or what the work has by age
+ *     above it:          from + (1 - from) × (owed - slowsWrites) / (max - slowsWrites)
+ *     by age:            aged.urgency × min(1, time behind / aged.afterMs)
+ */
+function urgencyOf({ owed, sinceMs, stepMs }: Lag, { aged, backlog }: UpkeepPace): number {
+  const { from } = BUDGET.slowWrites;
+  if (backlog && owed > slowsWrites)
+    return from + ((1 - from) * (owed - slowsWrites)) / (max - slowsWrites);
+  const age = Math.min(1, (stepMs - sinceMs) / aged.afterMs);
+  return Math.max(aged.urgency * age, from * Math.min(1, owed / stopsYielding));
+}
 
 /**
  * Paces upkeep so that it keeps up with what causes it.
@@ -15,7 +50,7 @@ const { stopsYielding, slowsWrites, max, suspended } = UPKEEP.owed;
  */
 export class UpkeepPacer extends Pacer {
   readonly #pace: UpkeepPace;
-  #run: Run | undefined;
+  #lag: Lag | undefined;
 
   constructor(env: PacerEnv, pace: UpkeepPace, overrides?: () => Pace) {
     super(env, () => {
@@ -43,21 +78,9 @@ export class UpkeepPacer extends Pacer {
     return this.owed >= stopsYielding;
   }
 
-  /**
-   * The urgency rises in two lines, which meet at `from`, where the writers begin to be slowed.
-   *
-   *     up to slowsWrites: from × min(1, owed / stopsYielding), or what the work has by age
-   *     above it:          from + (1 - from) × (owed - slowsWrites) / (max - slowsWrites)
-   *     by age:            aged.urgency × min(1, behindMs / aged.afterMs)
-   */
   get urgency(): number {
-    const { owed = 0 } = this.#current() ?? {};
-    const { from } = BUDGET.slowWrites;
-    const { aged, backlog } = this.#pace;
-    if (backlog && owed > slowsWrites)
-      return from + ((1 - from) * (owed - slowsWrites)) / (max - slowsWrites);
-    const age = Math.min(1, this.behindMs / aged.afterMs);
-    return Math.max(aged.urgency * age, from * Math.min(1, owed / stopsYielding));
+    const lag = this.#current();
+    return lag ? urgencyOf(lag, this.#pace) : 0;
   }
 
   /** Adds stepRecords × min(1, owed / stopsYielding) to the step. */
@@ -67,24 +90,16 @@ export class UpkeepPacer extends Pacer {
     );
   }
 
-  /**
-   * Call it after each step, with the records that the step has dealt with.
-   *
-   *     owed = owed + perRecord × records added since the last step - records, from 0 to max
-   */
+  /** Call it after each step, with the records that the step has dealt with. */
   advance(records: number): void {
     const stepMs = this.env.clock.monotonicMs();
-    const added = this.#pace.added?.() ?? 0;
-    const last = this.#current() ?? { sinceMs: stepMs, added, owed: 0, maxOwed: max };
-    const sum = last.owed + UPKEEP.perRecord * (added - last.added) - records;
-    const owed = Math.max(0, Math.min(last.maxOwed, sum));
-    this.#set({ sinceMs: last.sinceMs, stepMs, added, owed, maxOwed: max });
+    this.#set(nextLag(this.#current(), { stepMs, added: this.#pace.added?.() ?? 0, records }));
   }
 
   /** Call it between two parts of the work. It caps what is owed, so that the wait slows no writer. */
   suspend(): void {
     const owed = Math.min(this.owed, suspended);
-    this.#set(this.#run && { ...this.#run, owed, maxOwed: suspended });
+    this.#set(this.#lag && { ...this.#lag, owed, maxOwed: suspended });
   }
 
   /** Call it when nothing is left to do. */
@@ -92,19 +107,19 @@ export class UpkeepPacer extends Pacer {
     this.#set(undefined);
   }
 
-  #set(run: Run | undefined): void {
-    this.#run = run;
+  #set(lag: Lag | undefined): void {
+    this.#lag = lag;
     const { work, backlog } = this.#pace;
-    const untilMs = (run?.stepMs ?? 0) + UPKEEP.stoppedMs;
+    const untilMs = (lag?.stepMs ?? 0) + UPKEEP.stoppedMs;
     this.env.background?.setBacklogUrgency(work, this, untilMs);
     if (backlog === undefined) return;
-    const pressure = run && { urgency: this.urgency, sinceMs: run.sinceMs, untilMs };
+    const pressure = lag && { urgency: this.urgency, sinceMs: lag.sinceMs, untilMs };
     this.env.background?.writes.setPressure(backlog, pressure);
   }
 
   /** Work that has stopped, such as after a failure, must not slow the writers for nothing. */
-  #current(): Run | undefined {
-    const idleMs = this.env.clock.monotonicMs() - (this.#run?.stepMs ?? -Infinity);
-    return idleMs < UPKEEP.stoppedMs ? this.#run : undefined;
+  #current(): Lag | undefined {
+    const idleMs = this.env.clock.monotonicMs() - (this.#lag?.stepMs ?? -Infinity);
+    return idleMs < UPKEEP.stoppedMs ? this.#lag : undefined;
   }
 }
