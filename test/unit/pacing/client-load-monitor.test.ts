@@ -14,7 +14,7 @@ const ALL = 0.8;
 function start(favour: keyof typeof BUDGET.favour = 'balanced', targetMs = 10) {
   const total = { ms: 0, served: 0, workMs: 0 };
   const cluster = { hasPlan: false, pausedMs: 0 };
-  let met = { typicalMs: [0, 0], count: 0, slow: 0 };
+  let met = { typicalMs: { thread: 0, sync: 0 }, count: 0, slow: 0 };
   const settings = { ...clusterOfSize(1).settings, chosen: { favour, 'latency-target': targetMs } };
   const parts: Omit<ClientLoadMonitorParts, 'tasks'> = {
     clock: { monotonicMs: () => total.ms, wallMs: () => total.ms + BUDGET.pause.forMs },
@@ -44,11 +44,8 @@ function start(favour: keyof typeof BUDGET.favour = 'balanced', targetMs = 10) {
       const { share: allowed = 0, isPaused = false } = monitor.budget() ?? {};
       const share = works && !isPaused ? allowed : 0;
       if (isPaused) cluster.pausedMs += BUDGET.sampleMs;
-      met = {
-        typicalMs: delays.map((one) => one + addedAt(share)),
-        count,
-        slow: count * slowAt(share),
-      };
+      const [thread = 0, sync = 0] = delays.map((one) => one + addedAt(share));
+      met = { typicalMs: { thread, sync }, count, slow: count * slowAt(share) };
       total.workMs += share * BUDGET.sampleMs;
       total.served += (perSecond * BUDGET.sampleMs) / 1000;
       total.ms += BUDGET.sampleMs;

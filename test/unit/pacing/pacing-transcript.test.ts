@@ -93,7 +93,11 @@ function startNode() {
       const workShare = (sampled.workMs - last.workMs) / (sampled.atMs - last.atMs);
       const { delayMs, workDelayMs, slow } = node.load;
       const count = sampled.served - last.served;
-      return { typicalMs: [delayMs + workDelayMs * workShare], count, slow: count * slow };
+      return {
+        typicalMs: { thread: delayMs + workDelayMs * workShare },
+        count,
+        slow: count * slow,
+      };
     },
     hasPlan: () => false,
     settings: () => ({ ...DEFAULT_SETTINGS, chosen: { favour: node.load.favour } }),
