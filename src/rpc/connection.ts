@@ -17,7 +17,7 @@ import { NoResponse } from '../core/no-response.js';
 import type { Clock } from '../env/clock.js';
 import { formatAddress } from '../stdx/address.js';
 import { NOTICE_HEADER, setClaim, type RoutedMethod } from './caller-header.js';
-import { endDialsWith } from './channel-dials.js';
+import { endDialsWith } from './grpc-internals/channel-dials.js';
 import { CHANNEL_OPTIONS } from './channel-options.js';
 import {
   ConnectionDropped,
@@ -27,9 +27,13 @@ import {
   isCutOff,
   mutationError,
 } from './connection-error.js';
-import { DialCredentials, type DialSecurity, type SocketHooks } from './dial-credentials.js';
+import {
+  DialCredentials,
+  type DialSecurity,
+  type SocketHooks,
+} from './grpc-internals/dial-credentials.js';
 import { http2StreamOf, lowestLayerOf } from './frame-channel.js';
-import { pingRarelyWhileIdle, shareKeepaliveTimers } from './idle-pings.js';
+import { pingRarelyWhileIdle, shareKeepaliveTimers } from './grpc-internals/idle-pings.js';
 import type { ResponseParts } from './response-parts.js';
 
 /** A listener's address. */

@@ -6,7 +6,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../env/log.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
 import { COMMON_OPTIONS } from '../../rpc/channel-options.js';
-import { pingRarelyWhileIdle, shareKeepaliveTimers } from '../../rpc/idle-pings.js';
+import { pingRarelyWhileIdle, shareKeepaliveTimers } from '../../rpc/grpc-internals/idle-pings.js';
 import { bindHost, type HostPort } from '../../host/host-port.js';
 import type { PauseWatch } from '../../measures/pause-watch.js';
 import type { ThreadSampler } from '../../measures/thread-sampler.js';

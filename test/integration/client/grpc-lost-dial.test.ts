@@ -6,7 +6,7 @@ import { AdminService } from '../../../src/generated/kv/v1/admin.js';
 import { KvService } from '../../../src/generated/kv/v1/kv.js';
 import { nextTurn } from '../../../src/host/turn.js';
 import { Connection } from '../../../src/rpc/connection.js';
-import { DialCredentials } from '../../../src/rpc/dial-credentials.js';
+import { DialCredentials } from '../../../src/rpc/grpc-internals/dial-credentials.js';
 import { StreamLink } from '../../../src/rpc/stream-link.js';
 import { openClientPort, realEnv } from '../../support/rpc/grpc-fixtures.js';
 

@@ -23,7 +23,7 @@ import { KvError } from '../../../src/core/errors.js';
 import { tlsRequired } from '../../../src/core/security/tls-required.js';
 import { AdminService } from '../../../src/generated/kv/v1/admin.js';
 import { Connection } from '../../../src/rpc/connection.js';
-import { DialCredentials } from '../../../src/rpc/dial-credentials.js';
+import { DialCredentials } from '../../../src/rpc/grpc-internals/dial-credentials.js';
 import { encodeError, ERROR_TRAILER } from '../../../src/rpc/wire/error-message.js';
 import { EXPIRED, NOT_YET_VALID, testAuthority } from '../../support/security/certificates.js';
 import { rawCall } from '../../support/security/secured-port.js';

@@ -7,12 +7,12 @@ import {
   type TLSSocket,
 } from 'node:tls';
 import { ChannelCredentials } from '@grpc/grpc-js';
-import { HandshakeError, type TlsProblem } from '../core/security/handshake-error.js';
-import type { Clock } from '../env/clock.js';
-import { onAbort } from '../stdx/on-abort.js';
-import { certificateProblem, protocolProblem, type Handshake } from './handshake-problem.js';
-import { realTime } from './real-time.js';
-import { trustAnchors } from './trust-anchors.js';
+import { HandshakeError, type TlsProblem } from '../../core/security/handshake-error.js';
+import type { Clock } from '../../env/clock.js';
+import { onAbort } from '../../stdx/on-abort.js';
+import { certificateProblem, protocolProblem, type Handshake } from '../handshake-problem.js';
+import { realTime } from '../real-time.js';
+import { trustAnchors } from '../trust-anchors.js';
 
 /** The trusted authorities and the caller's own certificate, as PEM text. */
 export interface DialTls {

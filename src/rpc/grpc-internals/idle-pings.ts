@@ -1,6 +1,6 @@
 import type { Http2Session } from 'node:http2';
-import type { Clock } from '../env/clock.js';
-import { KEEPALIVE_MS } from './channel-options.js';
+import type { Clock } from '../../env/clock.js';
+import { KEEPALIVE_MS } from '../channel-options.js';
 
 /**
  * One in this many pings is sent: every 45 or 55 s, within the minute after which many load
