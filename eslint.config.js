@@ -105,6 +105,28 @@ const whereabouts = {
   message: 'File locations differ between machines.',
 };
 
+/** The folders that may import gRPC, as in .dependency-cruiser.cjs, less the one that is fenced. */
+const usingGrpc = {
+  files: ['src/rpc/**', 'src/{node/io,router/io,server,client}/grpc/**'],
+  ignores: ['src/rpc/grpc-internals/**'],
+};
+
+/** The ways to reach a member that its type hides, whatever its name. */
+const aroundTypes = [
+  'CallExpression[callee.object.name="Reflect"][callee.property.name=/^(get|set)$/][arguments.0.name!="globalThis"]',
+  'CallExpression[callee.property.name=/^(definePropert|getOwnPropertyDescriptor)/]',
+  // TypeScript lets `a['b']` read a private member.
+  'MemberExpression[computed=true][property.value=/^[a-zA-Z_]\\w*$/][object.property.name!="env"]',
+  ':matches(MemberExpression[computed=false] > .property, MethodDefinition > .key, ObjectPattern > Property > .key)[name=/^_./]',
+  'TSAsExpression > TSAsExpression.expression',
+  // A cast to a type that declares the member is seen only by its name.
+  'TSPropertySignature > .key[name=/^(underlyingCalls|http2Stream|http2Servers|keepaliveTimeMs|internalChannel|subchannelPool|secureConnector)$/]',
+  'ImportDeclaration[source.value=/^@grpc.grpc-js./]',
+].map((selector) => ({
+  selector,
+  message: "Only src/rpc/grpc-internals/ may use gRPC's private parts: see its README.",
+}));
+
 const SEARCHES =
   /^(includes|startsWith|endsWith|(last)?[iI]ndexOf|match(All)?|search|split|replace(All)?)$/;
 const SENTENCE =
@@ -240,6 +262,7 @@ export default defineConfig(
       'no-restricted-syntax': ['error', ...house, power, unordered, whereabouts],
     },
   },
+  { ...usingGrpc, rules: { 'no-restricted-syntax': ['error', ...house, ...aroundTypes] } },
   {
     // These published types leave names free for the subclasses and transports of programs.
     files: [

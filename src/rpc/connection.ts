@@ -1,5 +1,4 @@
 import type { EventEmitter } from 'node:events';
-import type { Http2Stream } from 'node:http2';
 import { isIP, type Socket } from 'node:net';
 import {
   Client,
@@ -17,7 +16,6 @@ import { NoResponse } from '../core/no-response.js';
 import type { Clock } from '../env/clock.js';
 import { formatAddress } from '../stdx/address.js';
 import { NOTICE_HEADER, setClaim, type RoutedMethod } from './caller-header.js';
-import { endDialsWith } from './grpc-internals/channel-dials.js';
 import { CHANNEL_OPTIONS } from './channel-options.js';
 import {
   ConnectionDropped,
@@ -27,12 +25,13 @@ import {
   isCutOff,
   mutationError,
 } from './connection-error.js';
+import type { DialSecurity } from './dial-security.js';
 import {
   DialCredentials,
-  type DialSecurity,
+  endDialsWith,
   type SocketHooks,
 } from './grpc-internals/dial-credentials.js';
-import { http2StreamOf, lowestLayerOf } from './frame-channel.js';
+import { http2StreamOf, transportOf } from './grpc-internals/http2-objects.js';
 import { pingRarelyWhileIdle, shareKeepaliveTimers } from './grpc-internals/idle-pings.js';
 import type { ResponseParts } from './response-parts.js';
 
@@ -116,9 +115,9 @@ export class Connection {
     this.#dialledWith.set(call, this.#credentials);
     this.pingSoon();
     call.once('metadata', () => {
-      const session = (http2StreamOf(call) as Http2Stream | undefined)?.session;
+      const session = http2StreamOf(call)?.session;
       if (session !== undefined) pingRarelyWhileIdle(session, 'dialler', this.#takePing);
-      shareKeepaliveTimers(lowestLayerOf(call)?.['transport'], this.#clock);
+      shareKeepaliveTimers(transportOf(call), this.#clock);
     });
     return call;
   }

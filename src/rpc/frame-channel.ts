@@ -1,6 +1,7 @@
-import { Duplex, type Readable, type Writable } from 'node:stream';
+import type { Duplex, Readable, Writable } from 'node:stream';
 import { FrameJoiner } from './frame-joiner.js';
 import type { FrameStream } from './frame-sender.js';
+import { divertReads, http2StreamOf } from './grpc-internals/http2-objects.js';
 
 /** A gRPC message starts with `compressed u8 | length u32be`. */
 const PREFIX = 5;
@@ -14,8 +15,7 @@ const COPIED_BYTES = 2048;
  * copies and several promises per message. The bytes on the wire are the same, and gRPC still
  * handles headers, status, deadlines and cancellation. A long message may arrive as several frames.
  *
- * The stream is a private field of the call. Without it, and from the first compressed or oversized
- * message on, messages pass through gRPC.
+ * From the first compressed or oversized message on, messages pass through gRPC.
  */
 export class FrameChannel implements FrameStream {
   readonly #call: Readable & Writable;
@@ -23,7 +23,7 @@ export class FrameChannel implements FrameStream {
   #stream: Duplex | undefined;
   /** The stream to pause for backpressure. */
   #source: Readable;
-  #grpcListener: ((chunk: Buffer) => void) | undefined;
+  #giveBack: ((rest: Buffer) => void) | undefined;
   /** The start of a prefix, or of a message, that continues in the next chunk. */
   #prefix: Buffer | undefined;
   readonly #joiner = new FrameJoiner();
@@ -50,11 +50,9 @@ export class FrameChannel implements FrameStream {
   /** Takes over the HTTP/2 stream, unless gRPC has read from it or still has messages to write. */
   bypass(): void {
     const stream = http2StreamOf(this.#call);
-    if (stream?.listenerCount('data') !== 1) return;
-    if (stream.readableDidRead || this.#call.writableLength > 0) return;
-    this.#stream = this.#source = stream;
-    this.#grpcListener = stream.listeners('data')[0] as (chunk: Buffer) => void;
-    stream.on('data', this.#read).off('data', this.#grpcListener);
+    if (stream === undefined || this.#call.writableLength > 0) return;
+    this.#giveBack = divertReads(stream, this.#read);
+    if (this.#giveBack !== undefined) this.#stream = this.#source = stream;
   }
 
   pause(): void {
@@ -119,36 +117,9 @@ export class FrameChannel implements FrameStream {
 
   /** Lets gRPC read everything from the message that starts `rest`. */
   #handBack(rest: Buffer): void {
-    const stream = this.#source;
-    const listener = this.#grpcListener;
-    if (listener === undefined) return;
-    if (stream.isPaused()) this.#call.pause();
+    if (this.#source.isPaused()) this.#call.pause();
+    this.#source.resume();
     this.#source = this.#call;
-    stream.on('data', listener).off('data', this.#read).resume();
-    listener(rest);
+    this.#giveBack?.(rest);
   }
-}
-
-/** Finds the HTTP/2 stream below the layers of a client or server call. */
-export function http2StreamOf(call: object): Duplex | undefined {
-  const layer = lowestLayerOf(call);
-  return (layer?.['stream'] ?? layer?.['http2Stream']) as Duplex | undefined;
-}
-
-/** Finds the layer of a call that holds its HTTP/2 stream. */
-export function lowestLayerOf(call: object): Readonly<Record<string, unknown>> | undefined {
-  let layer: unknown = call;
-  for (let depth = 0; depth < 10 && isRecord(layer); depth++) {
-    const stream = layer['stream'] ?? layer['http2Stream'];
-    if (stream instanceof Duplex) return layer;
-    const attempts = layer['underlyingCalls'];
-    layer = Array.isArray(attempts)
-      ? attempts.at(-1)
-      : (layer['call'] ?? layer['nextCall'] ?? layer['child']);
-  }
-  return undefined;
-}
-
-function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null;
 }

@@ -1,7 +1,7 @@
 import type { EventEmitter } from 'node:events';
 import { LIMITS } from '../core/limits.js';
-import { http2StreamOf } from './frame-channel.js';
 import { FrameJoiner } from './frame-joiner.js';
+import { divertReads, http2StreamOf } from './grpc-internals/http2-objects.js';
 
 /** The prefix of a gRPC message, `compressed u8 | length u32be`, for one without bytes. */
 const EMPTY_MESSAGE = Buffer.alloc(5);
@@ -26,13 +26,8 @@ export class ResponseParts {
   watch(call: EventEmitter): void {
     call.once('metadata', () => {
       const stream = http2StreamOf(call);
-      if (stream?.listenerCount('data') !== 1 || stream.readableDidRead) return;
-      const toGrpc = stream.listeners('data')[0] as (chunk: Buffer) => void;
-      const read = this.#reader((rest) => {
-        stream.on('data', toGrpc).off('data', read);
-        toGrpc(rest);
-      });
-      stream.on('data', read).off('data', toGrpc);
+      const read = this.#reader((rest) => giveBack?.(rest));
+      const giveBack = stream && divertReads(stream, read);
     });
   }
 

@@ -133,6 +133,24 @@ describe('lint rules', () => {
     expect(await lint(path, text)).toEqual([]);
   });
 
+  it.each([
+    "Reflect.get(server, 'anything')",
+    "Object.defineProperty(server, 'anything', {})",
+    "server['anything']",
+    'server._anything',
+    'class extends server { _anything() {} }',
+    'server as unknown as { anything: 1 }',
+    'server as { http2Servers?: 1 }',
+    "1;\nimport '@grpc/grpc-js/build/src/server.js'",
+  ])("allow %s only in the folder for gRPC's private parts", async (access) => {
+    const text = `export const server = {};\nexport const found = ${access};\n`;
+    for (const folder of ['rpc', 'server/grpc', 'client/grpc', 'node/io/grpc', 'router/io/grpc'])
+      expect(await lint(`src/${folder}/a.ts`, text)).toEqual([
+        expect.stringContaining('no-restricted-syntax'),
+      ]);
+    expect(await lint('src/rpc/grpc-internals/a.ts', text)).toEqual([]);
+  });
+
   it.each<readonly [what: string, rule: string, text: string]>([
     [
       'an import of a type as a value',

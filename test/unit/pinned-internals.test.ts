@@ -4,19 +4,16 @@ import { describe, expect, it } from 'vitest';
 /** What we use of a package beyond its documented API. Review each use before changing a version. */
 const INTERNALS = [
   {
+    // src/rpc/grpc-internals/README.md says what to check before an update.
     name: '@grpc/grpc-js',
     version: '1.14.7',
     uses: {
-      'rpc/grpc-internals/dial-credentials.ts': '_createSecureConnector',
-      'rpc/grpc-internals/channel-dials.ts': 'tcpConnect',
+      'rpc/grpc-internals/dial-credentials.ts': 'tcpConnect',
+      'rpc/grpc-internals/http2-objects.ts': 'http2Servers',
+      'rpc/grpc-internals/idle-pings.ts': 'keepaliveTimeMs',
       'rpc/connection.ts': 'No connection established',
       'rpc/connection-error.ts': 'Channel closed before',
-      'server/grpc/grpc-listener.ts': 'http2Servers',
-      'rpc/grpc-internals/idle-pings.ts': 'keepaliveTimeMs',
-      'rpc/frame-channel.ts': 'nextCall',
-      'rpc/response-parts.ts': "on('data'",
       'rpc/wire/frame-slabs.ts': 'serializeMessage',
-      'server/grpc/serving-stream.ts': 'rstCode',
       'server/grpc/access-gate.ts': '.register',
     },
   },

@@ -8,7 +8,7 @@ import { pause } from '../../env/pause.js';
 import type { RoutedMethod } from '../../rpc/caller-header.js';
 import { ConnectionDropped } from '../../rpc/connection-error.js';
 import { Connection, type Target } from '../../rpc/connection.js';
-import type { DialSecurity } from '../../rpc/grpc-internals/dial-credentials.js';
+import type { DialSecurity } from '../../rpc/dial-security.js';
 import type { AdminCaller } from '../../rpc/grpc-admin-calls.js';
 import { isNoResponse, PROBE, StaleWatch, type Trial } from '../../rpc/stale-watch.js';
 import { watchTicks } from '../../rpc/watch-ticks.js';

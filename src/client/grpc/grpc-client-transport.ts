@@ -13,7 +13,7 @@ import type { RoutedCaller } from '../../core/security/routed-caller.js';
 import type { SecurityCalls } from '../../core/security/security-views.js';
 import type { UserCalls } from '../../core/security/user-views.js';
 import { RedialPacer } from '../../env/redial-pacer.js';
-import type { DialSecurity } from '../../rpc/grpc-internals/dial-credentials.js';
+import type { DialSecurity } from '../../rpc/dial-security.js';
 import { GrpcAdminCalls, type AdminCaller } from '../../rpc/grpc-admin-calls.js';
 import { grpcRestoreCalls } from '../../rpc/grpc-restore-calls.js';
 import { KnownDescription } from '../../rpc/known-description.js';

@@ -1,6 +1,6 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { badUsage, type KvError } from '../../core/errors.js';
-import type { DialSecurity, DialTls } from '../../rpc/grpc-internals/dial-credentials.js';
+import type { DialSecurity, DialTls } from '../../rpc/dial-security.js';
 import { decodeText } from '../../stdx/decode-text.js';
 import type { SecurityOptions, TlsOptions } from '../credentials.js';
 import { checkOptions, TEXT, type Check, type OptionChecks } from '../input/arguments.js';

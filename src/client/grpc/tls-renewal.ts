@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto';
 import { KvError } from '../../core/errors.js';
 import { CERTIFICATE_FAULTS, timeFault } from '../../core/security/certificate-times.js';
-import type { DialTls } from '../../rpc/grpc-internals/dial-credentials.js';
+import type { DialTls } from '../../rpc/dial-security.js';
 import { realTime } from '../../rpc/real-time.js';
 import { errorMessage } from '../../stdx/as-error.js';
 import type { SecurityOptions } from '../credentials.js';

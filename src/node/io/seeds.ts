@@ -6,7 +6,7 @@ import type { NodeEnv } from '../../env/env.js';
 import { pause } from '../../env/pause.js';
 import type { PeerAddress } from '../../env/transport.js';
 import type { HostPort } from '../../host/host-port.js';
-import type { DialSecurity } from '../../rpc/grpc-internals/dial-credentials.js';
+import type { DialSecurity } from '../../rpc/dial-security.js';
 import { describeAt } from '../../rpc/grpc-admin-calls.js';
 import { formatAddress } from '../../stdx/address.js';
 import { Backoff } from '../../stdx/backoff.js';

@@ -14,8 +14,8 @@ const paced = new WeakSet<Http2Session>();
  * Moves the keepalive timers of a gRPC server or transport onto the clock's shared wake-ups. There is
  * one for each connection, and gRPC reads this private field whenever it sets one.
  */
-export function shareKeepaliveTimers(owner: unknown, clock: Clock): void {
-  if (clock.sharedDelayMs === undefined || typeof owner !== 'object' || owner === null) return;
+export function shareKeepaliveTimers(owner: object | undefined, clock: Clock): void {
+  if (clock.sharedDelayMs === undefined || owner === undefined) return;
   const get = (): number | undefined => clock.sharedDelayMs?.(KEEPALIVE_MS);
   Object.defineProperty(owner, 'keepaliveTimeMs', { configurable: true, get });
 }

@@ -1,4 +1,4 @@
-import type { Http2Server, ServerHttp2Session, ServerHttp2Stream } from 'node:http2';
+import type { ServerHttp2Session, ServerHttp2Stream } from 'node:http2';
 import { createServer, type Server as NetServer, type Socket } from 'node:net';
 import { Server, ServerCredentials } from '@grpc/grpc-js';
 import { KvError } from '../../core/errors.js';
@@ -6,6 +6,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../env/log.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
 import { COMMON_OPTIONS } from '../../rpc/channel-options.js';
+import { http2ServersOf } from '../../rpc/grpc-internals/http2-objects.js';
 import { pingRarelyWhileIdle, shareKeepaliveTimers } from '../../rpc/grpc-internals/idle-pings.js';
 import { bindHost, type HostPort } from '../../host/host-port.js';
 import type { PauseWatch } from '../../measures/pause-watch.js';
@@ -230,17 +231,4 @@ function widenWindow(server: Server, windowBytes: number): void {
       session.setLocalWindowSize(windowBytes);
     });
   }
-}
-
-/**
- * gRPC does not expose its HTTP/2 servers, so this reads a private field. If a library update moves
- * that field, the default window applies, and a router sends no GOAWAY.
- */
-function http2ServersOf(server: Server): readonly Http2Server[] {
-  const servers: unknown = Reflect.get(server, 'http2Servers');
-  return servers instanceof Map ? [...servers.keys()].filter(isHttp2Server) : [];
-}
-
-function isHttp2Server(value: unknown): value is Http2Server {
-  return typeof value === 'object' && value !== null && 'updateSettings' in value && 'on' in value;
 }

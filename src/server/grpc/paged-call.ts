@@ -2,7 +2,7 @@ import { constants, type Http2Stream } from 'node:http2';
 import type { ServerWritableStream } from '@grpc/grpc-js';
 import { asKvError, KvError } from '../../core/errors.js';
 import { displacedBy, type StreamOwner } from '../../core/fair-share.js';
-import { http2StreamOf } from '../../rpc/frame-channel.js';
+import { http2StreamOf } from '../../rpc/grpc-internals/http2-objects.js';
 import type { DataServiceEnv } from './data-service-env.js';
 import { failure } from './failure.js';
 
@@ -18,7 +18,7 @@ class PagedCall<Q, R> {
   constructor(call: ServerWritableStream<Q, R>, owner: StreamOwner) {
     this.#call = call;
     this.owner = owner;
-    this.#http2 = http2StreamOf(call) as Http2Stream | undefined;
+    this.#http2 = http2StreamOf(call);
     // The access gate reports a withdrawn role as an error on the call.
     for (const event of ['cancelled', 'error', 'close']) call.on(event, () => this.stop());
     // An unread page stays in memory after the call's deadline, until HTTP/2 closes the stream.

@@ -2,9 +2,10 @@ import type { ServerDuplexStream } from '@grpc/grpc-js';
 import { LIMITS } from '../../core/limits.js';
 import type { Clock } from '../../env/clock.js';
 import { Backlog } from '../../measures/pause-watch.js';
-import { FrameChannel, http2StreamOf } from '../../rpc/frame-channel.js';
+import { FrameChannel } from '../../rpc/frame-channel.js';
 import { FrameDelay } from '../../rpc/frame-delay.js';
 import { FrameSender, type FrameFormat } from '../../rpc/frame-sender.js';
+import { endedByReceiver } from '../../rpc/grpc-internals/http2-objects.js';
 import { BadFrame } from '../../rpc/wire/bad-frame.js';
 import { FifoQueue } from '../../stdx/fifo-queue.js';
 import type { GrpcListener } from './grpc-listener.js';
@@ -239,18 +240,4 @@ export class ServingStream<Request extends Served, Reply> {
     this.#sender.reset();
     this.#service.ended();
   }
-}
-
-/**
- * Whether gRPC itself cancelled this call because a message was too large or failed to decompress.
- *
- * The handler sees only a cancellation. The evidence is on the private HTTP/2 stream: this side
- * ended it without a reset. If a library update hides that stream, this returns false and the bad
- * frame merely goes uncounted.
- */
-function endedByReceiver(call: { getDeadline(): Date | number }): boolean {
-  // An expired deadline ends a call in the same way.
-  if (call.getDeadline() !== Infinity) return false;
-  const stream = http2StreamOf(call);
-  return stream?.writableEnded === true && Reflect.get(stream, 'rstCode') === 0;
 }

@@ -1,7 +1,6 @@
-import type { Http2Stream } from 'node:http2';
 import type { Clock } from '../../env/clock.js';
 import { WINDOW_BYTES } from '../../rpc/channel-options.js';
-import { http2StreamOf } from '../../rpc/frame-channel.js';
+import { http2StreamOf } from '../../rpc/grpc-internals/http2-objects.js';
 
 /** A link is fast if it carries a whole wide window in this time. */
 const FAST_MS = 1_000;
@@ -34,7 +33,7 @@ export class SessionWindow {
   }
 
   #widen(): void {
-    const session = (http2StreamOf(this.#call) as Http2Stream | undefined)?.session;
+    const session = http2StreamOf(this.#call)?.session;
     if (session === undefined || session.destroyed || widened.has(session)) return;
     widened.add(session);
     session.settings({ initialWindowSize: WINDOW_BYTES });

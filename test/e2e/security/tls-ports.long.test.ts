@@ -11,7 +11,7 @@ import { PeerService } from '../../../src/generated/kv/peer/v1/peer.js';
 import { AdminService } from '../../../src/generated/kv/v1/admin.js';
 import { SystemClock } from '../../../src/host/system-clock.js';
 import { Connection } from '../../../src/rpc/connection.js';
-import type { DialTls } from '../../../src/rpc/grpc-internals/dial-credentials.js';
+import type { DialTls } from '../../../src/rpc/dial-security.js';
 import { controlCodec } from '../../../src/rpc/wire/control-codec.js';
 import { metaRequestBody } from '../../../src/rpc/wire/meta-message.js';
 import { decodePeerFrame, encodeHello } from '../../../src/rpc/wire/peer-frame.js';

@@ -6,7 +6,7 @@ import { isExpiry } from '../../../core/security/certificate-times.js';
 import type { TlsProblem } from '../../../core/security/handshake-error.js';
 import type { PeerRules } from '../../../env/tls.js';
 import { authorityOf } from '../../../host/security/certificate-chain.js';
-import type { DialSecurity } from '../../../rpc/grpc-internals/dial-credentials.js';
+import type { DialSecurity } from '../../../rpc/dial-security.js';
 import {
   holderOf,
   type Holder,
