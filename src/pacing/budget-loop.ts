@@ -7,16 +7,13 @@ type TypicalDelay = (typeof TYPICAL_DELAYS)[number];
 /** The value of `tail` is the part of the requests that are slow. */
 type Delay = TypicalDelay | 'tail';
 
-export interface Delays {
+/** What a node with clients has measured in the last `spanMs`. Shares are of that time. */
+export interface Sample {
   /** Has a value for each kind of delay that clients have met. */
   readonly typicalMs: { readonly [Name in TypicalDelay]?: number | undefined };
   /** The number of requests, and of the slow ones among them. */
   readonly count: number;
   readonly slow: number;
-}
-
-/** What a node with clients has measured in the last `spanMs`. Shares are of that time. */
-export interface Sample extends Delays {
   readonly spanMs: number;
   readonly atMs: number;
   readonly wallMs: number;

@@ -4,7 +4,7 @@ import { settingOf } from '../core/settings.js';
 import type { Clock } from '../env/clock.js';
 import type { NodeEnv } from '../env/env.js';
 import type { TaskGroup } from '../env/task-group.js';
-import { nextBudgetState, type BudgetState, type Delays } from './budget-loop.js';
+import { nextBudgetState, type BudgetState, type Sample } from './budget-loop.js';
 import { BUDGET } from './pace-limits.js';
 import type { Budget } from './work-scheduler.js';
 
@@ -13,7 +13,7 @@ export interface ClientLoadMonitorParts extends Pick<NodeEnv, 'probe'> {
   readonly tasks: TaskGroup;
   readonly totals: () => Totals;
   /** Returns the clients' delays since its last call. From now on, one above `slowMs` is slow. */
-  readonly delays: (slowMs: number) => Delays;
+  readonly delays: (slowMs: number) => Pick<Sample, 'typicalMs' | 'count' | 'slow'>;
   /** Whether a plan runs. Its work on other nodes delays this node's clients too. */
   readonly hasPlan: () => boolean;
   readonly settings: () => Parameters<typeof settingOf>[0];
@@ -111,6 +111,7 @@ export function clientDelays({
   const { lifetime } = meter;
   // An operation's time lacks its wait for the thread, and a replica sees no whole operations.
   sampler.onDelay((delayMs) => meter.waited(delayMs));
+  const thread = (): number => sampler.recentDelayMs();
   const operation = recentMean(() => [lifetime.operationMs, lifetime.operations]);
   const sync = recentMean(() => [lifetime.syncMs, lifetime.syncs]);
   const core = recentMean(() => {
@@ -118,12 +119,7 @@ export function clientDelays({
     return [waitMs, cpuMs / OPERATION_CPU_MS];
   });
   return (slowMs) => ({
-    typicalMs: {
-      thread: sampler.recentDelayMs(),
-      operation: operation(),
-      sync: sync(),
-      core: core(),
-    },
+    typicalMs: { thread: thread(), operation: operation(), sync: sync(), core: core() },
     ...meter.takeTail(slowMs),
   });
 }

@@ -1,6 +1,6 @@
 import type { Clock } from '../env/clock.js';
 import { memoize } from '../stdx/memoize.js';
-import { Lazy, type Steps } from '../stdx/steps.js';
+import { eachIndex, Lazy, type Steps } from '../stdx/steps.js';
 import { BUDGET } from './pace-limits.js';
 import type { PacerEnv } from './pacer.js';
 import { inTurn } from './work-scheduler.js';
@@ -63,11 +63,7 @@ export function* mapped<T, R>(
   map: (item: T, at: number) => R,
 ): Steps<R[]> {
   const results: R[] = [];
-  for (const item of items) {
-    if (items.length > atOnce && results.length % atOnce === 0) yield;
-    results.push(map(item, results.length));
-  }
-  if (items.length > atOnce) yield;
+  yield* eachIndex(items.length, (at) => results.push(map(items[at] as T, at)), atOnce);
   return results;
 }
 

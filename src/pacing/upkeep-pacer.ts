@@ -1,20 +1,17 @@
 import { BUDGET, UPKEEP, type Pace, type UpkeepPace } from './pace-limits.js';
 import { Pacer, type PacerEnv } from './pacer.js';
 
+/** A step has dealt with `records`. By then, writes had added `added` records since startup. */
+type Sample = Readonly<Record<'stepMs' | 'added' | 'records', number>>;
+
 /** How far upkeep is behind, from its first step until it has caught up. */
-interface Lag {
-  /** The times of the first step and of the latest. */
+interface Lag extends Omit<Sample, 'records'> {
+  /** The time of the first step. `stepMs` and `added` are those of the latest. */
   readonly sinceMs: number;
-  readonly stepMs: number;
-  /** The records that writes had added by the latest step. */
-  readonly added: number;
   readonly owed: number;
   /** The most that the work may owe after its next step. */
   readonly maxOwed: number;
 }
-
-/** A step has dealt with `records`. By then, writes had added `added` records since startup. */
-type Sample = Readonly<Record<'stepMs' | 'added' | 'records', number>>;
 
 const { stopsYielding, slowsWrites, max, suspended } = UPKEEP.owed;
 

@@ -20,8 +20,6 @@ interface Lane {
   slowedAtMs: number;
 }
 
-const NONE: readonly FedBacklog[] = [];
-
 /**
  * Spaces the clients' writes that add to a backlog, and no others.
  *
@@ -32,7 +30,7 @@ const NONE: readonly FedBacklog[] = [];
 export class WriteGate {
   readonly #clock: Pick<Clock, 'monotonicMs' | 'wallMs'>;
   readonly #lanes: Readonly<Record<FedBacklog, Lane>> = { expiry: newLane(), purge: newLane() };
-  #slowing = NONE;
+  #slowing: readonly FedBacklog[] = [];
 
   constructor(clock: Pick<Clock, 'monotonicMs' | 'wallMs'>) {
     this.#clock = clock;
