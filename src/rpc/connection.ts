@@ -13,7 +13,7 @@ import {
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { NoResponse } from '../core/no-response.js';
-import type { Clock } from '../env/clock.js';
+import type { Clock, Timer } from '../env/clock.js';
 import { formatAddress } from '../stdx/address.js';
 import { NOTICE_HEADER, setClaim, type RoutedMethod } from './caller-header.js';
 import { CHANNEL_OPTIONS } from './channel-options.js';
@@ -227,9 +227,7 @@ export class Connection {
       );
       this.#track(call);
       method.parts?.watch(call);
-      const dial = this.#clock.after(this.dialMs, () => {
-        if (!this.#isReached(client)) call.cancel();
-      });
+      const dial = this.#limitDial(client, call);
       const deadline = this.#clock.after(Math.max(0, timeoutMs), () => {
         isLate = true;
         call.cancel();
@@ -240,13 +238,11 @@ export class Connection {
     });
   }
 
-  /**
-   * Opens a server stream that is cancelled if the dial times out. `release` cancels that timer.
-   */
+  /** Opens a server stream, which the timer `dial` cancels unless it has reached the server. */
   serverStream<Q, R>(
     method: MethodDefinition<Q, R>,
     request: Q,
-  ): { readonly call: ClientReadableStream<R>; readonly release: () => void } {
+  ): { readonly call: ClientReadableStream<R>; readonly dial: Timer } {
     const client = this.#current();
     const call = client.makeServerStreamRequest<Q, R>(
       method.path,
@@ -257,15 +253,13 @@ export class Connection {
       {},
     );
     this.#track(call);
-    const dial = this.#clock.after(this.dialMs, () => {
+    return { call, dial: this.#limitDial(client, call) };
+  }
+
+  #limitDial(client: Client, call: { cancel(): void }): Timer {
+    return this.#clock.after(this.dialMs, () => {
       if (!this.#isReached(client)) call.cancel();
     });
-    return {
-      call,
-      release: () => {
-        dial.cancel();
-      },
-    };
   }
 
   /** Closes the connection once its in-flight calls finish. The next call dials a new one. */

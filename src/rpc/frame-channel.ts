@@ -34,10 +34,6 @@ export class FrameChannel implements FrameStream {
     this.#receive = receive;
   }
 
-  get isDirect(): boolean {
-    return this.#source !== this.#call;
-  }
-
   get destroyed(): boolean {
     return (this.#stream ?? this.#call).destroyed;
   }

@@ -21,7 +21,7 @@ export async function* watchTicks(
   // The field is an unsigned integer of 32 bits.
   const wholeMs = Math.min(Math.max(0, Math.ceil(intervalMs)), 2 ** 32 - 1);
   const request = { intervalMs: wholeMs, brief: true };
-  const { call, release } = connection.serverStream(AdminService.watch, request);
+  const { call, dial } = connection.serverStream(AdminService.watch, request);
   const cancel = (): void => {
     call.cancel();
   };
@@ -39,7 +39,7 @@ export async function* watchTicks(
     if (!aborted()) throw watchError(connection, call, error);
   } finally {
     signal.removeEventListener('abort', cancel);
-    release();
+    dial.cancel();
     call.cancel();
   }
 }

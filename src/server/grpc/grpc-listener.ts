@@ -76,7 +76,7 @@ export class GrpcListener {
       'grpc.max_concurrent_streams': LIMITS.connectionCalls,
     });
     this.#injector = this.server.createConnectionInjector(ServerCredentials.createInsecure());
-    if (windowBytes !== undefined) widenWindow(this.server, windowBytes);
+    if (windowBytes !== undefined) this.#widenWindow(windowBytes);
     this.onSession(paceKeepalive);
     for (const http2 of http2ServersOf(this.server))
       http2.prependListener('stream', (_, headers) => capTimeout(headers));
@@ -160,6 +160,12 @@ export class GrpcListener {
     this.#acceptor.close();
   }
 
+  /** The Node.js default of 64 KiB cannot fill a fast link, and gRPC widens only a client's windows. */
+  #widenWindow(initialWindowSize: number): void {
+    for (const http2 of http2ServersOf(this.server)) http2.updateSettings({ initialWindowSize });
+    this.onSession((session) => session.setLocalWindowSize(initialWindowSize));
+  }
+
   #serve(socket: Socket, peer: string): void {
     socket.on('error', (error: NodeJS.ErrnoException) => {
       // HTTP/2 parse errors, such as a wrong preface or a malformed frame, arrive here. Other
@@ -218,17 +224,4 @@ function listenError({ host, port }: HostPort, error: NodeJS.ErrnoException): Kv
   return new KvError('KV_CONFIG_INVALID', `cannot listen on ${subject}: ${error.message}`, {
     cause,
   });
-}
-
-/**
- * Sets a server's stream and connection flow-control windows. The Node.js default of 64 KiB cannot
- * fill a fast link, and gRPC applies its window option only to clients.
- */
-function widenWindow(server: Server, windowBytes: number): void {
-  for (const http2 of http2ServersOf(server)) {
-    http2.updateSettings({ initialWindowSize: windowBytes });
-    http2.on('session', (session) => {
-      session.setLocalWindowSize(windowBytes);
-    });
-  }
 }

@@ -16,7 +16,7 @@ import { realEnv } from '../../support/rpc/grpc-fixtures.js';
 
 let listener: GrpcListener;
 let port: number;
-let served: Deferred<{ readonly call: FrameServerCall; readonly channel: FrameChannel }>;
+let served: Deferred<FrameServerCall>;
 
 /** Starts a server that echoes every message. */
 beforeEach(async () => {
@@ -28,7 +28,7 @@ beforeEach(async () => {
     call.on('end', () => call.end());
     channel.bypass();
     channel.start();
-    served.resolve({ call, channel });
+    served.resolve(call);
   };
   listener.server.addService({ session: rawMethod(KvService.session) }, { session });
   port = await listener.listen({ host: '127.0.0.1', port: 0 });
@@ -71,13 +71,15 @@ it('both ends of a call use the HTTP/2 stream, and gRPC still reports the status
   channel.start();
   await once(call, 'metadata');
   channel.bypass();
+  const throughGrpc: unknown[] = [];
+  for (const end of [call, await served.promise]) end.on('data', (one) => throughGrpc.push(one));
   const sent = [0, 1, 2048, 2049, 300_000, 3].map((length, i) => String(i).repeat(length));
   for (const text of sent) channel.write(Buffer.from(text));
   call.end();
 
   expect(await once(call, 'status')).toMatchObject([{ code: 0 }]);
   expect(received).toEqual(sent);
-  expect([channel.isDirect, (await served.promise).channel.isDirect]).toEqual([true, true]);
+  expect(throughGrpc.length).toBe(0);
   connection.discard();
 });
 
@@ -95,7 +97,7 @@ it.each([2, 100])('a compressed message keeps its place in chunks of %i bytes', 
 it('a client gets the wide window only after it has sent quickly', async () => {
   const { session } = openRaw();
   let nowMs = 0;
-  const window = new SessionWindow((await served.promise).call, { monotonicMs: () => nowMs });
+  const window = new SessionWindow(await served.promise, { monotonicMs: () => nowMs });
   const windowAfter = async (tookMs: number): Promise<unknown> => {
     nowMs += tookMs;
     window.received(WINDOW_BYTES);
