@@ -1,5 +1,6 @@
 import type { BackupSegment } from '../core/backup/manifest.js';
 import type { LogFigures } from '../core/views/log-views.js';
+import type { LevelFigures } from '../core/views/storage-views.js';
 import type { WorkScheduler } from '../pacing/work-scheduler.js';
 import type { Eventually } from '../stdx/eventually.js';
 import type { OrderedRead, WantedRecords } from './ordered-read.js';
@@ -319,16 +320,6 @@ export interface StorageFigures {
   readonly levels: readonly LevelFigures[];
   /** Memory used by write buffers and the cache. */
   readonly memoryBytes: number;
-}
-
-/** One level of tables. Only levels that hold data or have been written to are listed. */
-export interface LevelFigures {
-  readonly level: number;
-  readonly files: number;
-  readonly bytes: number;
-  /** Counts compactions into this level. LevelDB rounds to whole MiB. */
-  readonly readBytes: number;
-  readonly writtenBytes: number;
 }
 
 /** Tuning options for an ordered map. */

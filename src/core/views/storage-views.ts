@@ -34,7 +34,7 @@ export interface ShardView {
   /** Record log statistics; undefined for a release without a record log. */
   readonly log?: LogFigures | undefined;
   /** The table levels. With a record log, the tables hold the index. */
-  readonly levels: readonly LevelView[];
+  readonly levels: readonly LevelFigures[];
   readonly memoryBytes: number;
   /** Bytes of the records that the node owns, with their keys. */
   readonly loadBytes: number;
@@ -54,11 +54,12 @@ export interface ShardView {
   readonly rotten: CorruptionReport;
 }
 
-/** One level of tables. Bytes read and written count compactions since startup. */
-interface LevelView {
+/** One level of tables. Only levels that hold data or have been written to are listed. */
+export interface LevelFigures {
   readonly level: number;
   readonly files: number;
   readonly bytes: number;
+  /** Counts compactions into this level since startup. LevelDB rounds to whole MiB. */
   readonly readBytes: number;
   readonly writtenBytes: number;
 }

@@ -15,7 +15,6 @@ export class ByteBudget {
   readonly #limitBytes: number;
   readonly #parent: ByteBudget | undefined;
   #usedBytes = 0;
-  #refused = 0;
 
   constructor(limitBytes: number, parent?: ByteBudget) {
     assert(limitBytes > 0, 'the budget limit is positive');
@@ -28,11 +27,6 @@ export class ByteBudget {
     return this.#usedBytes;
   }
 
-  /** Number of requests rejected by this budget's own limit. */
-  get refused(): number {
-    return this.#refused;
-  }
-
   /** Creates a child budget with its own limit. */
   child(limitBytes: number): ByteBudget {
     return new ByteBudget(limitBytes, this);
@@ -43,10 +37,7 @@ export class ByteBudget {
    * reservation once. An unused budget admits one request of any size.
    */
   admit(sizeBytes: number): boolean {
-    if (!this.#fits(sizeBytes)) {
-      this.#refused += 1;
-      return false;
-    }
+    if (!this.#fits(sizeBytes)) return false;
     if (this.#parent?.admit(sizeBytes) === false) return false;
     this.#usedBytes += sizeBytes;
     return true;

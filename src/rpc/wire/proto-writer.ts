@@ -31,10 +31,6 @@ export class ProtoWriter {
     this.#bytes = typeof room === 'number' ? Buffer.allocUnsafe(Math.max(64, room)) : room;
   }
 
-  get length(): number {
-    return this.#length;
-  }
-
   /** Returns the encoded bytes. Do not use the writer afterwards. */
   finish(): Buffer {
     return this.#bytes.subarray(0, this.#length);

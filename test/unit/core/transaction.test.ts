@@ -109,7 +109,7 @@ describe('transactions', () => {
     } as const;
     const writer = new ProtoWriter(64);
     writeClientOp(writer, { id: 1, remainingMs: 9, request });
-    expect(writer.length).toBeLessThanOrEqual(clientOpBytes(request));
+    expect(writer.finish().length).toBeLessThanOrEqual(clientOpBytes(request));
     expect(decodeClientFrame(new Uint8Array(writer.finish())).ops[0]?.request).toEqual(request);
   });
 });

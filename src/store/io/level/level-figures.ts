@@ -1,4 +1,4 @@
-import type { LevelFigures } from '../../../env/storage.js';
+import type { LevelFigures } from '../../../core/views/storage-views.js';
 
 const MIB = 1024 * 1024;
 /** `  1        5        5         0        5         6`: level, files, MiB, seconds, MiB read, MiB written. */
