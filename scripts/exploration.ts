@@ -25,7 +25,7 @@ const WORKLOADS = [
   '--minutes 1 --mode redis --clients 3',
 ];
 const SHAPES = ['--nodes 5', '--nodes 5 --routers 2', '--nodes 5 --heal', '--nodes 6 --dcs 2'];
-const OPTIONS = ['--ring-changes', '--feed', '--compression'];
+const OPTIONS = ['--ring-changes', '--feed', '--compression', '--churn'];
 
 /** Draws the rounds of `npm run explore`, and divides the time between their kinds. */
 export class Exploration {

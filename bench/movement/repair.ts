@@ -125,7 +125,7 @@ class Replica {
         change: async () => VIEW,
         subscribe: () => () => undefined,
       },
-      purge: async () => ({ dropped: 0, until: undefined }),
+      purges: { purge: async () => ({ dropped: 0, until: undefined }) },
       times: new RepairTimes({ store, clock: env.clock, log: env.log }),
       requestRepair: () => ({ nowMs: 0, beganMs: [] }),
     });

@@ -9,7 +9,7 @@ import { encodeDataKey } from '../../src/core/version/data-key.js';
 import { encodeRecord } from '../../src/core/version/record-codec.js';
 import { pause } from '../../src/env/pause.js';
 import { RepairRequest, RepairResponse } from '../../src/generated/kv/peer/v1/peer.js';
-import { purgeOf } from '../../src/node/repair/purge-run.js';
+import { PurgeRuns } from '../../src/node/repair/purge-run.js';
 import { RangeRepair } from '../../src/node/repair/range-repair.js';
 import { RepairReplica } from '../../src/node/repair/repair-replica.js';
 import { RepairTimes } from '../../src/node/repair/repair-times.js';
@@ -104,7 +104,7 @@ class CountedReplica {
           subscribe: () => () => undefined,
         },
       },
-      purge: purgeOf({ store, clock: env.clock, limit: hashTree.readLimit }, NEVER),
+      purges: new PurgeRuns({ store, clock: env.clock, limit: hashTree.readLimit }, NEVER),
       times: new RepairTimes({ store, clock: env.clock, log: env.log }),
     });
   }

@@ -16,6 +16,10 @@ export const LOSS_FLAGS = {
   ...NO_INPUT_FLAG,
 };
 
+/** What the nodes do under a shorter grace period, of the cluster or of a namespace. */
+export const SHORTER_GRACE =
+  'purges older tombstones, after which an older disk image can revive their keys';
+
 /** Words each setting that differs, and each of the `named` ones that does not. */
 export function changeLines(
   before: SettingTexts,

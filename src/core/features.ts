@@ -21,6 +21,7 @@ export const FEATURES = {
   inPlace: { format: 8, title: 'replacement in place' },
   feed: { format: 9, title: 'change feeds' },
   settings: { format: 10, title: 'cluster settings' },
+  earlyPurge: { format: 11, title: 'the early purge' },
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -21,8 +21,13 @@ export interface ClusterSettings {
   readonly graceMs: number;
   /** The changed rows of `SETTINGS` that have no field. Absent before metadata format 10. */
   readonly chosen?: Readonly<Record<string, SettingValue>> | undefined;
-  /** The last change of `graceMs`: its version time, and the age that was forgotten until then. */
+  /** The last change that concerns purges: its version time, and the age forgotten until then. */
   readonly graceChange?: { readonly atMs: number; readonly formerAgeMs: number } | undefined;
+  /**
+   * Set once the upgrade to metadata format 11 is finished, and 0 in a newer cluster. Expired values
+   * are then purged early. Up to this version, their tombstones may be indexed among the deletes.
+   */
+  readonly earlyPurgeSinceMs?: number | undefined;
 }
 
 /** Whole milliseconds, bytes or percent, or the word of a choice. */
@@ -38,6 +43,9 @@ export const DEFAULT_SETTINGS: ClusterSettings = {
   hintTotalBytes: 4 * 1024 * 1024 * 1024,
   graceMs: 10 * 24 * 3_600_000,
 };
+
+/** A new cluster has no earlier release to go back to. */
+export const NEW_CLUSTER_SETTINGS: ClusterSettings = { ...DEFAULT_SETTINGS, earlyPurgeSinceMs: 0 };
 
 /** A setting that `kv cluster settings` shows and changes. */
 export type Setting = { readonly summary: string } & (
@@ -78,7 +86,7 @@ export const SETTINGS = {
     field: 'valueBytesMax',
   },
   'tombstone-grace': {
-    summary: 'age at which a tombstone may be purged',
+    summary: 'age at which a delete may be purged',
     kind: 'duration',
     min: 60_000,
     max: 365 * 86_400_000,

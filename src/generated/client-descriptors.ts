@@ -1402,6 +1402,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
           field: [
             {"name":"values","number":1,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.SettingsRequest.ValuesEntry","jsonName":"values"},
             {"name":"dry_run","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","jsonName":"dryRun"},
+            {"name":"finishes_upgrade","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":0,"jsonName":"finishesUpgrade","proto3Optional":true},
           ],
           nestedType: [
             {
@@ -1412,6 +1413,9 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
               ],
               options: {"mapEntry":true},
             },
+          ],
+          oneofDecl: [
+            {"name":"_finishes_upgrade"},
           ],
         },
         {
@@ -2831,12 +2835,16 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"expired","number":9,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":1,"jsonName":"expired","proto3Optional":true},
             {"name":"deletes","number":10,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":2,"jsonName":"deletes","proto3Optional":true},
             {"name":"bytes","number":11,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":3,"jsonName":"bytes","proto3Optional":true},
+            {"name":"grace_ms","number":12,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":4,"jsonName":"graceMs","proto3Optional":true},
+            {"name":"expired_age_ms","number":13,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":5,"jsonName":"expiredAgeMs","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_oldest_ms"},
             {"name":"_expired"},
             {"name":"_deletes"},
             {"name":"_bytes"},
+            {"name":"_grace_ms"},
+            {"name":"_expired_age_ms"},
           ],
         },
         {
@@ -2912,6 +2920,10 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"cluster","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"cluster"},
             {"name":"epoch","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"epoch"},
             {"name":"namespaces","number":4,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.Namespace","jsonName":"namespaces"},
+            {"name":"grace_ms","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":0,"jsonName":"graceMs","proto3Optional":true},
+          ],
+          oneofDecl: [
+            {"name":"_grace_ms"},
           ],
         },
         {
@@ -2931,6 +2943,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"compression","number":12,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":4,"jsonName":"compression","proto3Optional":true},
             {"name":"changes_ms","number":13,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":5,"jsonName":"changesMs","proto3Optional":true},
             {"name":"changes_bytes","number":14,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":6,"jsonName":"changesBytes","proto3Optional":true},
+            {"name":"grace_ms","number":15,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":7,"jsonName":"graceMs","proto3Optional":true},
           ],
           nestedType: [
             {
@@ -2958,6 +2971,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"_compression"},
             {"name":"_changes_ms"},
             {"name":"_changes_bytes"},
+            {"name":"_grace_ms"},
           ],
         },
         {
@@ -2990,6 +3004,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"compression","number":9,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":4,"jsonName":"compression","proto3Optional":true},
             {"name":"changes_ms","number":10,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":5,"jsonName":"changesMs","proto3Optional":true},
             {"name":"changes_bytes","number":11,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":6,"jsonName":"changesBytes","proto3Optional":true},
+            {"name":"grace_ms","number":12,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":7,"jsonName":"graceMs","proto3Optional":true},
           ],
           nestedType: [
             {
@@ -3009,6 +3024,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"_compression"},
             {"name":"_changes_ms"},
             {"name":"_changes_bytes"},
+            {"name":"_grace_ms"},
           ],
         },
         {

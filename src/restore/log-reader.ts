@@ -1,5 +1,6 @@
 import { KvError } from '../core/errors.js';
 import { decodeHint, decodeHintKey } from '../core/hints/hint.js';
+import { withoutTwin } from '../core/repair/cut-offs.js';
 import type { ValuedRun } from '../core/repair/slot-map.js';
 import {
   decodeHead,
@@ -143,7 +144,7 @@ export class LogReader {
     )
       return;
     const namespace = namespaceOfKey(key);
-    if (this.#parts.namespaces.has(namespace))
+    if (this.#parts.namespaces.has(withoutTwin(namespace)))
       (this.#watermarks ??= {})[namespace] = unsealRuns(key, value) ?? [];
   }
 

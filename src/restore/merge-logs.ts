@@ -8,6 +8,7 @@ import type {
 import { FieldReader, FieldWriter } from '../core/fields.js';
 import { LIMITS } from '../core/limits.js';
 import type { Namespace } from '../core/metadata/cluster-metadata.js';
+import { expiredTwin } from '../core/repair/cut-offs.js';
 import { forgottenAgeAt } from '../core/repair/forgotten-age.js';
 import { SlotMap } from '../core/repair/slot-map.js';
 import { partitionOf, slotOf } from '../core/ring/token.js';
@@ -280,8 +281,10 @@ class LogMerge {
     const { backup, atMs = backup.upToMs, crossesPlan = false } = this.#options;
     const { settings } = backup.metadata;
     const { writers, voters, needed } = this.#owners.of(namespace, subject.token);
+    const cutOffOf = (source: number, id: number): number =>
+      this.#watermarks.get(source)?.get(id)?.at(slotOf(subject.token)) ?? 0;
     const watermarkOf = (source: number): number =>
-      this.#watermarks.get(source)?.get(namespace.id)?.at(slotOf(subject.token)) ?? 0;
+      Math.max(cutOffOf(source, namespace.id), cutOffOf(source, expiredTwin(namespace.id)));
     const formerWatermarkOf = crossesPlan ? watermarkOf : undefined;
     const owners = writers.map((source) => ({
       source,

@@ -257,7 +257,8 @@ const ROWS: Rows = {
     result: namespaceChangedFromMessage,
   },
   settings: {
-    access: ({ values }) => (Object.keys(values).length === 0 ? VIEW : operating()),
+    access: ({ values, finishesUpgrade = false }) =>
+      Object.keys(values).length > 0 || finishesUpgrade ? operating() : VIEW,
     repeatable: ({ values, dryRun }) => dryRun || Object.keys(values).length === 0,
     request: (call, ms) => [call, ms],
     serve: (call, { admin, ms, by }) => admin.settings(call, ms, by),

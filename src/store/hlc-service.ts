@@ -1,7 +1,6 @@
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
-import { forgottenAgeAt } from '../core/repair/forgotten-age.js';
-import type { ClusterSettings } from '../core/settings.js';
+import { graceAgeAt, type AgeSettings } from '../core/repair/forgotten-age.js';
 import {
   Hlc,
   LOGICAL_MAX,
@@ -28,10 +27,7 @@ export interface HlcParts {
   readonly clock: Clock;
   readonly buggify: Buggify;
   readonly store: CeilingStore;
-  readonly settings: () => Pick<
-    ClusterSettings,
-    'clockSkewMaxMs' | 'graceMs' | 'hintWindowMs' | 'graceChange'
-  >;
+  readonly settings: () => AgeSettings;
   /**
    * Offset of the local clock from the peers', positive when ahead. Undefined until the clock of
    * such a peer as `hasPeers` counts is sampled.
@@ -139,16 +135,16 @@ export class DurableHlc implements HlcService {
    * - Nothing ends by it. Sweeps and purges wait for `isCompared`, and commands that would start or
    *   end a lifetime are refused. So is a version for `time`, with which a write in `lww` could lose
    *   to an earlier one.
-   * - Its versions stay above the purge watermarks. Those rise only in a repair among all owners,
-   *   and contact with another machine ends the count. In case that contact works in one direction
-   *   only, the count also stops once it is half the purge age behind the wall clock.
+   * - Its versions stay above the purge watermarks. Those rise only in a repair among all owners
+   *   whose clocks are compared, which ends the count. A driver of release 0.8.0 does not check
+   *   that, so the count also stops once it is half the grace period behind the wall clock.
    */
   isCounting(): boolean {
     const { clock, mayCount, settings } = this.#parts;
     if (this.isCompared() || !this.#started || mayCount?.() !== true) return false;
     const lagMs = clock.wallMs() - this.#countedMs();
     return (
-      lagMs >= -settings().clockSkewMaxMs && lagMs < forgottenAgeAt(settings(), clock.wallMs()) / 2
+      lagMs >= -settings().clockSkewMaxMs && lagMs < graceAgeAt(settings(), clock.wallMs()) / 2
     );
   }
 

@@ -1,8 +1,10 @@
+import { expiredTwin, isPurgeable, withoutTwin, type CutOffs } from '../core/repair/cut-offs.js';
 import { SlotMap, type SlotRun, type ValuedRun } from '../core/repair/slot-map.js';
 import { slotOf } from '../core/ring/token.js';
 import { namespaceOfData, tokenOfData } from '../core/version/data-key.js';
 import type { BatchOperation, Storage } from '../env/storage.js';
 import { assert } from '../stdx/assert.js';
+import { getOrAdd } from '../stdx/maps.js';
 import { sealRuns, unsealRuns } from './sealed-runs.js';
 import { WATERMARKS, watermarkKey, namespaceOfKey } from './system-keys.js';
 
@@ -14,14 +16,15 @@ import { WATERMARKS, watermarkKey, namespaceOfKey } from './system-keys.js';
 type WriteWatermarks = (operationsNow: () => readonly BatchOperation[]) => Promise<void>;
 
 /**
- * Tracks the timestamp (in ms) up to which each slot of each namespace is complete. This replica
- * has every write and delete up to the watermark, and all owners of the slot have confirmed the
- * same. Tombstones up to it may be purged, and incoming records up to it are not applied.
+ * Tracks the two cut-offs of each slot of each namespace. The higher one is its watermark: this
+ * replica has every write and delete up to it, and all owners of the slot have confirmed the same.
+ * Incoming records up to the watermark are not applied.
  *
  * A watermark of 0 is always safe, because it treats no record as obsolete. New, rebuilt and
  * corrupt slots use it.
  */
 export class PurgeWatermarks {
+  /** The delete cut-offs by namespace, and the expiry cut-offs by its `expiredTwin`. */
   readonly #watermarks: Map<number, SlotMap>;
   #write: WriteWatermarks | undefined;
 
@@ -35,11 +38,17 @@ export class PurgeWatermarks {
     onDamage: (namespace: number) => void,
   ): Promise<PurgeWatermarks> {
     const watermarks = new Map<number, SlotMap>();
+    const damaged: number[] = [];
     for await (const { key, value } of storage.iterate(WATERMARKS)) {
       const namespace = namespaceOfKey(key);
       const runs = unsealRuns(key, value);
-      if (runs === undefined) onDamage(namespace);
+      if (runs === undefined) damaged.push(withoutTwin(namespace));
       else watermarks.set(namespace, new SlotMap(runs));
+    }
+    for (const namespace of new Set(damaged)) {
+      watermarks.delete(namespace);
+      watermarks.delete(expiredTwin(namespace));
+      onDamage(namespace);
     }
     return new PurgeWatermarks(watermarks);
   }
@@ -56,25 +65,51 @@ export class PurgeWatermarks {
   }
 
   ofSlot(namespace: number, slot: number): number {
-    return this.#watermarks.get(namespace)?.at(slot) ?? 0;
+    return Math.max(this.#at(namespace, slot), this.#at(expiredTwin(namespace), slot));
   }
 
-  /** Returns the watermarks of a run of slots, including zeros. */
+  /** Whether a record must read the same as none, because it may have been purged. */
+  isPurgeable(dataKey: Uint8Array, record: Parameters<typeof isPurgeable>[0]): boolean {
+    if (!record.tombstone && record.expiresAtMs === undefined) return false;
+    const namespace = namespaceOfData(dataKey);
+    const slot = slotOf(tokenOfData(dataKey));
+    const expiredMs = this.#at(expiredTwin(namespace), slot);
+    return isPurgeable(record, { deletedMs: this.#at(namespace, slot), expiredMs });
+  }
+
+  /** Returns the delete cut-offs of a run of slots, including zeros. */
   within(namespace: number, run: SlotRun): readonly ValuedRun[] {
     return this.#watermarks.get(namespace)?.within(run) ?? [{ ...run, value: 0 }];
   }
 
+  /** Like `within`, for the expiry cut-offs. */
+  expiredWithin(namespace: number, run: SlotRun): readonly ValuedRun[] {
+    return this.within(expiredTwin(namespace), run);
+  }
+
+  /** Like `within`, for both cut-offs. */
+  cutOffsWithin(namespace: number, run: SlotRun): readonly (SlotRun & CutOffs)[] {
+    return this.within(namespace, run).flatMap((part) =>
+      this.expiredWithin(namespace, part).map(({ from, to, value }) => ({
+        from,
+        to,
+        deletedMs: part.value,
+        expiredMs: value,
+      })),
+    );
+  }
+
   /**
-   * Raises watermarks and resolves when they are durable. Purge tombstones only after that.
+   * Raises the cut-offs and resolves when they are durable. Purge tombstones only after that.
    * @throws KvError if the write fails
    */
-  async raise(namespace: number, runs: readonly SlotRun[], watermarkMs: number): Promise<void> {
-    const map = this.#mapOf(namespace);
-    for (const run of runs) {
-      const lowestMs = Math.max(map.lowest(run), watermarkMs);
-      map.raise(run, watermarkMs);
-      assert(map.lowest(run) === lowestMs, 'a purge watermark rises to the confirmed time only');
-    }
+  async raise(
+    namespace: number,
+    runs: readonly SlotRun[],
+    { deletedMs, expiredMs = 0 }: Pick<CutOffs, 'deletedMs'> & Partial<CutOffs>,
+  ): Promise<void> {
+    this.#raise(namespace, runs, deletedMs);
+    if (expiredMs > 0) this.#raise(expiredTwin(namespace), runs, expiredMs);
     await this.#store(namespace);
   }
 
@@ -83,18 +118,14 @@ export class PurgeWatermarks {
    * @throws KvError if the write fails
    */
   async reset(namespace: number, slot: number): Promise<void> {
-    const map = this.#watermarks.get(namespace);
-    if (map === undefined || map.at(slot) === 0) return;
-    map.set({ from: slot, to: slot + 1 }, 0);
-    await this.#store(namespace);
+    await this.resetRun(namespace, { from: slot, to: slot + 1 });
   }
 
   /** Like `reset`, for a run of slots. */
   async resetRun(namespace: number, run: SlotRun): Promise<void> {
-    const map = this.#watermarks.get(namespace);
-    if (map === undefined || map.within(run).every(({ value }) => value === 0)) return;
-    map.set(run, 0);
-    await this.#store(namespace);
+    const held = this.cutOffsWithin(namespace, run);
+    if (held.some(({ deletedMs, expiredMs }) => deletedMs + expiredMs > 0))
+      await this.forget(namespace, [run]);
   }
 
   /**
@@ -103,23 +134,40 @@ export class PurgeWatermarks {
    * @throws KvError if the write fails
    */
   async forget(namespace: number, runs: readonly SlotRun[]): Promise<void> {
-    const map = this.#watermarks.get(namespace);
-    if (map === undefined) return;
-    for (const run of runs) map.set(run, 0);
+    const maps = this.#mapsOf(namespace);
+    if (maps.length === 0) return;
+    for (const { map } of maps) for (const run of runs) map.set(run, 0);
     await this.#store(namespace);
   }
 
-  #mapOf(namespace: number): SlotMap {
-    let map = this.#watermarks.get(namespace);
-    if (map === undefined) this.#watermarks.set(namespace, (map = new SlotMap()));
-    return map;
+  #at(id: number, slot: number): number {
+    return this.#watermarks.get(id)?.at(slot) ?? 0;
+  }
+
+  #raise(id: number, runs: readonly SlotRun[], ms: number): void {
+    const map = getOrAdd(this.#watermarks, id, () => new SlotMap());
+    for (const run of runs) {
+      const lowestMs = Math.max(map.lowest(run), ms);
+      map.raise(run, ms);
+      assert(map.lowest(run) === lowestMs, 'a purge watermark rises to the confirmed time only');
+    }
+  }
+
+  #mapsOf(namespace: number): readonly { readonly key: Uint8Array; readonly map: SlotMap }[] {
+    return [namespace, expiredTwin(namespace)].flatMap((id) => {
+      const map = this.#watermarks.get(id);
+      return map === undefined ? [] : [{ key: watermarkKey(id), map }];
+    });
   }
 
   async #store(namespace: number): Promise<void> {
-    const key = watermarkKey(namespace);
     assert(this.#write !== undefined, 'a changed purge watermark can be stored');
-    await this.#write(() => [
-      { type: 'put', key, value: sealRuns(key, this.#mapOf(namespace).runs()) },
-    ]);
+    await this.#write(() =>
+      this.#mapsOf(namespace).map(({ key, map }) => ({
+        type: 'put',
+        key,
+        value: sealRuns(key, map.runs()),
+      })),
+    );
   }
 }

@@ -159,9 +159,8 @@ export class StoreReader {
       rules.onCorrupt(dataKey);
       return { kind: 'corrupt' };
     }
-    // A tombstone at or below the watermark must read the same whether or not it has been purged.
-    if (record.tombstone && record.version.ms <= rules.watermarkMsOf(dataKey))
-      return { kind: 'missing' };
+    // A record must read the same whether or not it has been purged.
+    if (rules.isPurgeable(dataKey, record)) return { kind: 'missing' };
     return { kind: 'found', record };
   }
 }

@@ -19,7 +19,7 @@ import { AddedRecords } from './added-records.js';
 import { CorruptRecords } from './corrupt-records.js';
 import type { SpaceUse } from './disk-reserve.js';
 import { FreshKeys, OpenRuns } from './fresh-keys.js';
-import { RECORD_INDEXES } from './indexes/record-indexes.js';
+import { RecordIndexes } from './indexes/record-indexes.js';
 import type { KeyCounts } from './key-counts.js';
 import type { DroppedFrames } from './loss/dropped-frames.js';
 import { advised, openShard } from './loss/open-shard.js';
@@ -121,6 +121,7 @@ export class Store {
     const rules: BatchRules = {
       cache,
       watermarkMsOf: (dataKey) => watermarks.ofKey(dataKey),
+      isPurgeable: (dataKey, record) => watermarks.isPurgeable(dataKey, record),
       isCurrent: (seen) => storage.isCurrent(seen),
       onCorrupt: (dataKey) => {
         metrics.corrupt.inc();
@@ -137,7 +138,7 @@ export class Store {
       metrics,
       rules,
       derivations: [
-        RECORD_INDEXES,
+        new RecordIndexes(parts.purgesEarly),
         this.corruptRecords,
         size,
         this.siblings,

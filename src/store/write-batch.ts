@@ -37,6 +37,8 @@ export interface BatchRules {
    * applied.
    */
   readonly watermarkMsOf: (dataKey: Uint8Array) => number;
+  /** Whether a record may have been purged. */
+  readonly isPurgeable: (dataKey: Uint8Array, record: RecordHead) => boolean;
   /** Whether the storage still holds the record that a scan saw. */
   readonly isCurrent?: ((seen: SeenEntry) => boolean) | undefined;
   /** Called for an unreadable record, before any change to it is decided. */

@@ -1,3 +1,4 @@
+import { FEATURES } from '../../core/features.js';
 import { migrationText } from '../../core/views/log-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { wrapText } from '../../host/text-width.js';
@@ -86,13 +87,19 @@ export function renderUpgrade(
     ...backRows.flatMap(line),
     '',
     ...wrapped(nextStep(view, status)),
-    ...adviceLines(
-      view.complete
-        ? []
-        : [done < nodes.length ? 'kv cluster restart --dry-run' : 'kv storage show'],
-      options,
-    ),
+    ...adviceLines(nextCommands(view, done), options),
   ]);
+}
+
+function nextCommands(view: UpgradeView, done: number): readonly string[] {
+  if (view.complete) return isUnfinished(view) ? ['kv cluster upgrade --finish'] : [];
+  return [done < view.nodes.length ? 'kv cluster restart --dry-run' : 'kv storage show'];
+}
+
+/** Whether all nodes could purge early, but the cluster still keeps its way back. */
+function isUnfinished({ targetFormat, formatInUse }: UpgradeView): boolean {
+  const { format } = FEATURES.earlyPurge;
+  return targetFormat >= format && (formatInUse ?? 0) < format;
 }
 
 function featureText({ waitsFor, unconfirmed }: UpgradeFeature): string {
@@ -101,7 +108,10 @@ function featureText({ waitsFor, unconfirmed }: UpgradeFeature): string {
   return `waiting for ${namesText(waitsFor)}${perhaps === '' ? '' : `, and perhaps ${perhaps}`}`;
 }
 
-function nextStep({ nodes, targetRelease }: UpgradeView, { ranges }: StatusView): string {
+function nextStep(view: UpgradeView, { ranges }: StatusView): string {
+  const { nodes, targetRelease } = view;
+  if (view.complete && isUnfinished(view))
+    return 'The upgrade is complete on every node. Until you finish it, you can go back, and expired values are kept as long as deletes.';
   const silent = namesText(namesOf(nodes, ({ upgrade }) => upgrade === 'unknown'));
   if (silent !== '')
     return `No response from ${silent}. Stop no other node without checking that it is safe.`;

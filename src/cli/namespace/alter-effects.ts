@@ -3,7 +3,7 @@ import { NAMESPACE_OPTIONS, type OptionEdits } from '../../core/metadata/namespa
 import type { NamespaceView } from '../../core/views/namespace-views.js';
 import { exactDuration } from '../../stdx/duration.js';
 import { exactSize } from '../../stdx/size.js';
-import type { SettingTexts } from '../setting-change.js';
+import { SHORTER_GRACE, type SettingTexts } from '../setting-change.js';
 
 /** The options of a namespace, by the names of their flags. */
 export function namespaceTexts(view: NamespaceView): SettingTexts {
@@ -22,6 +22,18 @@ export function alterLosses(before: NamespaceView, wanted: OptionEdits): readonl
     );
   }
   return [...losses, ...feedLosses(before, wanted)];
+}
+
+/** Says whether an alter shortens the grace period, if the cluster's is `clusterMs`. */
+export function graceLosses(
+  before: NamespaceView,
+  { graceMs }: OptionEdits,
+  clusterMs: number,
+): readonly string[] {
+  if (graceMs === undefined) return [];
+  const afterMs = graceMs === 'default' ? clusterMs : graceMs;
+  if (afterMs >= (before.graceMs ?? clusterMs)) return [];
+  return [`${changing(before, 'tombstone-grace', exactDuration(afterMs))} ${SHORTER_GRACE}`];
 }
 
 /** Says which changes an alter discards. No other setting deletes data at once. */

@@ -12,6 +12,7 @@ import {
   type OptionFlags,
 } from '../../core/metadata/namespace-options.js';
 import { parseCompression } from '../../core/metadata/namespaces.js';
+import { parseValue } from '../../core/metadata/setting-changes.js';
 import { parseRateLimit, RATE_COUNT_MAX, type RateLimit } from '../../core/rate-limit.js';
 import type { DescribeView } from '../../core/views/describe-views.js';
 import { parseDuration } from '../../stdx/duration.js';
@@ -77,6 +78,15 @@ const CHANGES_FLAGS = {
   })(),
 };
 
+const GRACE_FLAG = {
+  'tombstone-grace': Flags.custom<number | 'default'>({
+    helpValue: 'TIME|default',
+    summary: "age at which its deletes may be purged [default: the cluster's setting]",
+    parse: async (text) =>
+      text === 'default' ? text : Number(parseValue('tombstone-grace', text)),
+  })(),
+};
+
 /** The TTL of values written without one. */
 export const defaultTtlFlag = Flags.custom<number>({
   helpValue: 'TIME',
@@ -108,6 +118,7 @@ export const OPTION_FLAGS = {
   ...LIMIT_FLAGS,
   ...COMPRESSION_FLAG,
   ...CHANGES_FLAGS,
+  ...GRACE_FLAG,
 };
 
 /** Returns the options that a command's flags give. */

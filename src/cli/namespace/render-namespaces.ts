@@ -91,8 +91,9 @@ type ShownElsewhere = 'defaultTtlMs' | 'defaultLevel' | 'changesBytes';
 function optionLines(
   namespace: SizedNamespace,
 ): Record<Exclude<OptionName, ShownElsewhere>, string | undefined> {
-  const { compression, changesMs, limit, keyLimit } = namespace;
+  const { compression, changesMs, limit, keyLimit, graceMs } = namespace;
   return {
+    graceMs: graceMs === undefined ? undefined : `  grace        ${formatDuration(graceMs)}`,
     compression: compression && `  compression  ${compression}`,
     changesMs: changesMs === undefined ? undefined : `  changes      ${changesText(namespace)}`,
     limit: limit && `  limit        ${formatRateLimit(limit)} per node`,

@@ -19,6 +19,7 @@ import { namespaceNamed } from '../../core/metadata/namespaces.js';
 import { quoteBytes } from '../../core/quote-bytes.js';
 import { formatVersion, type Version } from '../../core/version/version.js';
 import type { NamespaceView } from '../../core/views/namespace-views.js';
+import { type NamespaceChange } from '../../core/views/namespace-views.js';
 import { pause } from '../../env/pause.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { countOf } from '../../stdx/wording.js';
@@ -101,6 +102,8 @@ type RestoreState =
 interface Inspection {
   readonly cluster: TargetCluster;
   readonly state: RestoreState;
+  /** The restore is complete, and too old to be written again. */
+  readonly isFinal?: boolean;
 }
 
 type WrittenCounts = Pick<RestoreReport, 'written' | 'missing'> & {
@@ -184,7 +187,7 @@ export class RestoreRun {
     const folder = (this.#folder = await source.prepare(target));
     await this.#hold(before.cluster, 0);
     // The other workers have ended, so they would not read their parts again.
-    if (before.state.kind === 'complete' && source.share.workers > 1) {
+    if (before.state.kind === 'complete' && (source.share.workers > 1 || before.isFinal === true)) {
       source.complete();
       const nothing = { files: undefined, written: 0, missing: [], namespaces: [], warnings: [] };
       return { cluster, resumed, alreadyComplete: true, ...nothing };
@@ -245,7 +248,7 @@ export class RestoreRun {
   async #inspect(client: KvClient): Promise<Inspection> {
     const { source, as } = this.#options;
     const described = await client.describe();
-    const { namespaces, epoch } = await client.namespaces();
+    const { namespaces, epoch, graceMs = 0 } = await client.namespaces();
     const cluster = { described, namespaces };
     for (const one of source.namespaces)
       if (!source.namespaces.some((other) => other !== one && other.name === one.name))
@@ -272,8 +275,15 @@ export class RestoreRun {
       const ours = targets.filter(({ restore }) => restore && hasWriter(restore, this.#writerId));
       const isComplete = ours.length === names.size;
       if (!isComplete) await check(found);
-      else if (source.share.workers === 1) await check(found).catch(refuseRepeat);
-      return begun(found, isComplete);
+      const ageMs = (described.atMs ?? Infinity) - found.ms;
+      const isFinal =
+        isComplete &&
+        source.share.workers === 1 &&
+        (await check(found).then(
+          () => false,
+          (error: unknown) => endsRepeat(error, ageMs < graceMs),
+        ));
+      return { isFinal, ...begun(found, isComplete) };
     }
     if (occupied !== undefined)
       throw new KvError(
@@ -398,8 +408,19 @@ export class RestoreRun {
     if (change === undefined) return namespaceNamed(cluster.namespaces, name);
     return await this.#writer.retrying(async (client) => {
       const node = describedEndpoint(await client.describe());
+      const send = (sent: NamespaceChange) =>
+        client.askNode(node, (one, ms) => one.changeNamespace(sent, ms));
+      // Only a grace period can conflict with the cluster's settings, and the data matters more.
+      const withoutGrace = (error: unknown) => {
+        if (!(error instanceof KvError) || error.code !== 'KV_SETTING_REFUSED') throw error;
+        const message = `${name} gets the cluster's tombstone-grace instead of its own: ${error.message}`;
+        this.#options.onWarning?.({ code: 'KV_RESTORE_SETTINGS', message });
+        if (change.action !== 'create')
+          return send({ ...change, action: 'alter', graceMs: undefined });
+        return send({ ...change, namespace: { ...change.namespace, graceMs: undefined } });
+      };
       try {
-        return (await client.askNode(node, (one, ms) => one.changeNamespace(change, ms))).namespace;
+        return (await send(change).catch(withoutGrace)).namespace;
       } catch (error) {
         if (!(error instanceof KvError) || error.code !== 'KV_NAMESPACE_EXISTS') throw error;
       }
@@ -434,9 +455,13 @@ function hasCompleted(state: RestoreState, plans: readonly TargetPlan[]): boolea
   );
 }
 
-/** The node's refusal of an old restore speaks of continuing it. */
-function refuseRepeat(cause: unknown): never {
+/**
+ * Handles a node's refusal to write a complete restore again. Within the grace period, that is due to
+ * the early purge, and the repeat succeeds without a write.
+ */
+function endsRepeat(cause: unknown, isWithinGrace: boolean): true {
   if (!(cause instanceof KvError) || cause.code !== 'KV_RESTORE_REFUSED') throw cause;
+  if (isWithinGrace) return true;
   const message = `the restore is already complete, and repeating it could undo later deletes: ${START_AFRESH}`;
   throw new KvError(cause.code, message, { cause });
 }

@@ -13,7 +13,7 @@ import type { RenderOptions } from '../output/render-options.js';
 import { renderTable, type Column } from '../output/table.js';
 
 type Row = NamespaceTombstones & Pick<TombstonesView, 'node' | 'atMs' | 'graceMs'>;
-type RangeRow = HeldRange & Pick<TombstonesView, 'atMs' | 'graceMs'>;
+type RangeRow = HeldRange & Pick<Row, 'atMs' | 'graceMs' | 'expiredAgeMs'>;
 
 /** Number of ranges to show. */
 const RANGES = 5;
@@ -24,7 +24,7 @@ const RANGES = 5;
  */
 export function renderTombstones(views: readonly TombstonesView[], options: RenderOptions): string {
   const all = views.map(({ node, atMs, graceMs, namespaces }) =>
-    namespaces.map((one) => ({ ...one, node, atMs, graceMs })),
+    namespaces.map((one) => ({ ...one, node, atMs, graceMs: one.graceMs ?? graceMs })),
   );
   const rows = all.flatMap((ofNode) => (options.wide ? ofNode : withDeletes(ofNode)));
   const ranges = views.length === 1 || options.wide ? rows : [];
@@ -93,7 +93,7 @@ const COLUMNS: readonly Column<Row>[] = [
 
 /**
  * Formats a purge watermark's age. All owners have every write up to the watermark, so older
- * tombstones are purged.
+ * tombstones may be purged.
  */
 function watermarkAge({
   floorMs,
@@ -105,27 +105,31 @@ function watermarkAge({
   return floorMs === 0 ? 'none' : formatDuration(Math.max(0, atMs - floorMs));
 }
 
-function heldBack({ ranges, graceMs, atMs }: Row): string {
+function heldBack({ ranges, graceMs, expiredAgeMs, atMs }: Row): string {
   const [first] = ranges;
-  return first === undefined ? UNKNOWN : reasonOf({ ...first, graceMs, atMs });
+  return first === undefined ? UNKNOWN : reasonOf({ ...first, graceMs, expiredAgeMs, atMs });
 }
 
-function reasonOf({ heldBy, away, graceMs, floorMs }: RangeRow): string {
+function reasonOf({ heldBy, away, graceMs, expiredAgeMs, floorMs }: RangeRow): string {
   switch (heldBy) {
     case 'owner-away':
       return `${away.join(' ')} not up`;
     case 'not-repaired':
       return floorMs === 0 ? 'not repaired yet' : 'waits for the next repair';
     case 'grace':
-      return `grace period ${formatDuration(graceMs)}`;
+      if (expiredAgeMs === undefined) return `grace period ${formatDuration(graceMs)}`;
+      return `grace ${formatDuration(graceMs)}, expired ${formatDuration(expiredAgeMs)}`;
   }
 }
 
-function rangeLines({ ranges, atMs, graceMs }: Row, options: RenderOptions): readonly string[] {
+function rangeLines(
+  { ranges, atMs, graceMs, expiredAgeMs }: Row,
+  options: RenderOptions,
+): readonly string[] {
   const shown = options.wide ? ranges : ranges.slice(0, RANGES);
   return renderTable(
     RANGE_COLUMNS,
-    shown.map((range) => ({ ...range, atMs, graceMs })),
+    shown.map((range) => ({ ...range, atMs, graceMs, expiredAgeMs })),
     options,
   );
 }

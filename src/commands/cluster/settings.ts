@@ -4,7 +4,7 @@ import { describedEndpoint } from '../../cli/member-endpoint.js';
 import { behindWarnings } from '../../cli/namespace/change-namespace.js';
 import { document } from '../../cli/output/lines.js';
 import { renderTable, type Column } from '../../cli/output/table.js';
-import { warnOfLosses, LOSS_FLAGS } from '../../cli/setting-change.js';
+import { warnOfLosses, LOSS_FLAGS, SHORTER_GRACE } from '../../cli/setting-change.js';
 import { explainMissingMethod } from '../../core/features.js';
 import { parseEdits, rangeText } from '../../core/metadata/setting-changes.js';
 import { SETTING_NAMES, SETTINGS, type SettingName } from '../../core/settings.js';
@@ -22,8 +22,7 @@ const COLUMNS: readonly Column<SettingView>[] = [
 
 /** What the nodes delete once it is older than the setting. */
 const DELETED: Readonly<Record<string, string>> = {
-  'tombstone-grace':
-    'purges older tombstones, after which an older disk image can revive their keys',
+  'tombstone-grace': SHORTER_GRACE,
   'hint-window': 'drops older hints, which can be the only copy of a write',
 } satisfies Partial<Record<SettingName, string>>;
 

@@ -1,6 +1,7 @@
 import { Flags } from '@oclif/core';
 import { ClientCommand } from '../../cli/client-command.js';
 import { fetchFormats } from '../../cli/cluster/fetch-formats.js';
+import { finishUpgrade } from '../../cli/cluster/finish-upgrade.js';
 import { renderUpgrade } from '../../cli/cluster/render-upgrade.js';
 import { upgradeView } from '../../cli/cluster/upgrade-view.js';
 import { EXIT } from '../../cli/errors/exit-codes.js';
@@ -12,7 +13,7 @@ import { quoted } from '../../stdx/nearest.js';
 export default class ClusterUpgrade extends ClientCommand {
   static override readonly summary = 'show the progress of a rolling upgrade';
 
-  static override readonly description = `Shows what each node runs, which features wait for the last node, and whether you can go back. It changes nothing: to upgrade, install the new version and use \`kv cluster restart\`.
+  static override readonly description = `Shows what each node runs, which features wait for the last node, and whether you can go back. To upgrade, install the new version and use \`kv cluster restart\`. Only --finish changes something.
 
 A node is upgraded if it runs the version of this command, or of --to, and no other node runs a newer one. METADATA is the newest metadata format that a node supports, and DATA is the format of its directory.`;
 
@@ -20,11 +21,16 @@ A node is upgraded if it runs the version of this command, or of --to, and no ot
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> --check --json',
     '<%= config.bin %> <%= command.id %> --check --to 0.9.0',
+    '<%= config.bin %> <%= command.id %> --finish',
   ];
 
   static override readonly flags = {
     check: Flags.boolean({
       summary: 'exit with 5 unless every node responds, is upgraded and has migrated its data',
+    }),
+    finish: Flags.boolean({
+      summary: 'turn on the early purge of expired values, and give up the way back to kv 0.8.0',
+      exclusive: ['check', 'to'],
     }),
     to: Flags.string({
       helpValue: 'VERSION',
@@ -38,6 +44,7 @@ A node is upgraded if it runs the version of this command, or of --to, and no ot
 
   async run(): Promise<void> {
     const { flags } = await this.parse(ClusterUpgrade);
+    if (flags.finish) await this.withClient(flags, finishUpgrade);
     const { status, responses, missing } = await this.withClient(flags, fetchFormats);
     const view = upgradeView(status.nodes, responses, flags.to ?? this.config.version);
     await this.print({

@@ -4,7 +4,12 @@ import { ClientCommand, type ConnectionFlags } from '../../cli/client-command.js
 import { confirmYes } from '../../cli/confirm.js';
 import { ACCEPT_LINK_FLAG, decisionsIn } from '../../cli/dc/decision-flags.js';
 import { describedEndpoint } from '../../cli/member-endpoint.js';
-import { alterLosses, feedLosses, namespaceTexts } from '../../cli/namespace/alter-effects.js';
+import {
+  alterLosses,
+  feedLosses,
+  graceLosses,
+  namespaceTexts,
+} from '../../cli/namespace/alter-effects.js';
 import { changeNamespace, printChanged } from '../../cli/namespace/change-namespace.js';
 import {
   defaultTtlFlag,
@@ -59,7 +64,7 @@ export default class NamespaceAlter extends ClientCommand {
 
   static override readonly description = `Existing values keep the TTL they were written with. They follow a change of compression when garbage collection or \`kv compact\` moves them.
 
-The command prints the former value of each setting. It warns of a shorter default TTL, and of a shorter or smaller change feed. The feed discards changes at once, so for that it also asks on a terminal, except with --yes, -q or --json.
+The command prints the former value of each setting. It warns of a shorter default TTL or tombstone grace, and of a shorter or smaller change feed. The feed discards changes at once, so for that it also asks on a terminal, except with --yes, -q or --json.
 
 Each node applies the limits by itself, and refuses the excess with KV_RATE_LIMITED. The client library waits and sends it again.
 
@@ -72,6 +77,7 @@ If the default level would come to depend on the link between data centres, add 
     '<%= config.bin %> <%= command.id %> sessions --no-default-ttl --default-consistency one',
     '<%= config.bin %> <%= command.id %> carts --key-limit 500/s --limit off',
     '<%= config.bin %> <%= command.id %> shop --changes 24h',
+    '<%= config.bin %> <%= command.id %> locks --tombstone-grace 4h',
     '<%= config.bin %> <%= command.id %> orders --replication dc1=3 --dry-run',
     '<%= config.bin %> <%= command.id %> accounts --home dc2',
     '<%= config.bin %> <%= command.id %> carts --replication dc1=3,dc2=3 --local-level',
@@ -118,10 +124,13 @@ If the default level would come to depend on the link between data centres, add 
     const changed = await this.withClient(flags, (client) =>
       changeNamespace(client, async (described) => {
         const endpoint = describedEndpoint(described);
-        const { namespaces } = await client.askNode(endpoint, (node, ms) => node.namespaces(ms));
+        const { namespaces, graceMs = 0 } = await client.askNode(endpoint, (node, ms) =>
+          node.namespaces(ms),
+        );
         // The node itself reports a name that is unknown, or closed to this user.
         this.#previous = namespaces.find(({ name }) => name === args.name);
-        if (this.#previous) await this.#confirmLosses(this.#previous, settings, flags);
+        if (this.#previous)
+          await this.#confirmLosses({ before: this.#previous, graceMs }, settings, flags);
         return { action: 'alter', name: args.name, ...settings };
       }),
     );
@@ -134,11 +143,12 @@ If the default level would come to depend on the link between data centres, add 
 
   /** A set-up script can have a terminal too, so only a loss that happens at once is asked about. */
   async #confirmLosses(
-    before: NamespaceView,
+    { before, graceMs }: { readonly before: NamespaceView; readonly graceMs: number },
     wanted: OptionEdits,
     flags: ReplicationFlags,
   ): Promise<void> {
-    await warnOfLosses(this, alterLosses(before, wanted), flags);
+    const losses = [...alterLosses(before, wanted), ...graceLosses(before, wanted, graceMs)];
+    await warnOfLosses(this, losses, flags);
     if (feedLosses(before, wanted).length > 0 && this.mayPrompt(flags) && !this.quiet)
       await confirmYes({ what: 'Make this change', given: flags.yes, interactive: true });
   }

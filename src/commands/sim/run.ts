@@ -88,6 +88,7 @@ for the rules and the scenario file syntax.`);
     }),
     compression: Flags.boolean({ summary: 'switch compression on and off, and compact nodes' }),
     feed: Flags.boolean({ summary: 'turn the change feed on, and check the copies built from it' }),
+    churn: Flags.boolean({ summary: 'write ever new keys, and purge expired values early' }),
     heal: Flags.boolean({
       summary: 'turn healing on and let a machine die for good; needs 4 nodes in a data centre',
     }),
@@ -112,8 +113,8 @@ for the rules and the scenario file syntax.`);
     const scenario = typeof faults === 'string' ? undefined : faults;
     const file = flags.faults;
     const size = sizeOf(flags, scenario === undefined ? undefined : { file, scenario });
-    const { heal, compression, feed } = flags;
-    const drills = { ringChanges: flags['ring-changes'], heal, compression, feed };
+    const { heal, compression, feed, churn } = flags;
+    const drills = { ringChanges: flags['ring-changes'], heal, compression, feed, churn };
     const schedule = typeof faults === 'string' ? faults : faults.faults;
     const mode = flags.mode === 'lww' ? undefined : flags.mode;
     const { graceMs, hosts, racks } = scenario ?? {};
@@ -217,6 +218,7 @@ function extrasOf(options: CampaignPlan['options']): readonly string[] {
     ...(options.compression === true ? ['compression'] : []),
     ...(options.feed === true ? ['feed'] : []),
     ...(routers === undefined ? [] : [`routers ${routers}`]),
+    ...(options.churn === true ? ['churn'] : []),
     ...(hotKeys === true ? ['hot-keys'] : []),
   ];
 }

@@ -17,10 +17,10 @@ export type NodeId = string;
  * plan extensions, maintenance and recoveries, 5 adds the modes `serial` and `siblings`, 6 adds
  * security, scheduled backups, and the author and time of each entry, and 7 adds final plans,
  * interrupted plans, plans for data centres and the wait for initial nodes. Format 8 adds
- * replacement in place, rack changes, derived replication and healing, 9 adds change feeds, and 10
- * adds changes of the settings.
+ * replacement in place, rack changes, derived replication and healing, 9 adds change feeds, 10
+ * adds changes of the settings, and 11 adds the early purge and a namespace's own grace period.
  */
-export const METADATA_FORMAT = 10;
+export const METADATA_FORMAT = 11;
 
 export interface NodeAddresses {
   /** The advertised host for all three ports. */
@@ -87,6 +87,8 @@ export interface Namespace extends NamespaceSpec {
   readonly isDerived?: boolean | undefined;
   /** The latest restore into it; absent if there was none. */
   readonly restore?: NamespaceRestore | undefined;
+  /** The version time of a cancelled restore, which may be resumed. It holds the early purge back. */
+  readonly cancelledRestoreMs?: number | undefined;
   /** Present exactly while `changesMs` is. */
   readonly feed?: NamespaceFeed | undefined;
 }

@@ -136,6 +136,7 @@ const readSettings: Read<ClusterSettings> = objectOf({
   graceMs: count,
   chosen: optional(mapOf((reader) => reader.countOrText())),
   graceChange: optional(objectOf({ atMs: count, formerAgeMs: count })),
+  earlyPurgeSinceMs: optional(count),
 });
 
 const NAMESPACE_SPEC = {
@@ -230,6 +231,7 @@ const readState: Read<ClusterMetadata> = objectOf({
       ...NAMESPACE_SPEC,
       isDerived: optional(flag),
       restore: optional(readRestore),
+      cancelledRestoreMs: optional(count),
       feed: optional(readFeed),
     }),
   ),

@@ -63,6 +63,7 @@ const SINCE = {
   stagingDuringPlan: 7,
   replacementInPlace: 8,
   bucketSchedule: 8,
+  earlyPurge: 11,
 } as const;
 
 /**
@@ -71,6 +72,8 @@ const SINCE = {
  * several additions needs the newest of them.
  */
 export function formatOf(change: MetadataChange): number {
+  if ('settings' in change && change.settings.earlyPurgeSinceMs !== undefined)
+    return SINCE.earlyPurge;
   if (change.kind === 'create-namespace') {
     const modeFormat = change.namespace.mode === 'lww' ? FORMATS[change.kind] : SINCE.modes;
     return Math.max(modeFormat, formatOfOptions(change.namespace));

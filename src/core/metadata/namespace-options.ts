@@ -25,6 +25,8 @@ export interface NamespaceOptions extends NamespaceLimits {
   readonly changesMs?: number | undefined;
   /** The most that the feed takes on each node. Absent for the default. */
   readonly changesBytes?: number | undefined;
+  /** The age at which its deletes may be purged. Absent for the cluster's `tombstone-grace`. */
+  readonly graceMs?: number | undefined;
 }
 
 export type OptionName = keyof NamespaceOptions;
@@ -111,6 +113,15 @@ const ROWS = {
     suffix: '-with-changes',
     partOf: 'changesMs',
     format: ({ changesBytes = FEED_LIMITS.sizeBytes.default }) => exactSize(changesBytes),
+  },
+  graceMs: {
+    flag: 'tombstone-grace',
+    audited: 'grace-ms',
+    stored: optional(count),
+    since: 11,
+    suffix: '-with-grace',
+    off: { word: 'default', sent: 0 },
+    format: ({ graceMs: ms }) => (ms === undefined ? 'default' : exactDuration(ms)),
   },
 } as const satisfies Record<OptionName, OptionRow>;
 

@@ -1,11 +1,14 @@
 import { memoize } from '../../stdx/memoize.js';
 import { nearest, quoted, shortened } from '../../stdx/nearest.js';
 import { namesText } from '../../stdx/wording.js';
+import { unfinishedRestore, versionOfRestore } from '../backup/restore-state.js';
 import { badUsage, KvError } from '../errors.js';
 import { checkFeedSettings } from '../feed/feed-state.js';
 import { LIMITS } from '../limits.js';
 import { defaultLevelOf, levelRefusal } from '../mode-rules.js';
 import { checkLimits } from '../rate-limit.js';
+import { graceOf } from '../repair/cut-offs.js';
+import { type ClusterSettings } from '../settings.js';
 import type {
   ChangeOf,
   ClusterMetadata,
@@ -112,7 +115,8 @@ export function alterNamespace(
   change: NamespaceOptions & Pick<Namespace, 'id'>,
 ): ClusterMetadata {
   const before = namespaceWithId(state, change.id);
-  const after: Namespace = { ...before, ...optionsOf(change) };
+  const kept = change.graceMs === before.graceMs ? before : withoutCancelledRestore(before);
+  const after: Namespace = { ...kept, ...optionsOf(change) };
   checkDefaults(after);
   checkLevel(state, after);
   return { ...state, namespaces: state.namespaces.map((one) => (one === before ? after : one)) };
@@ -135,8 +139,32 @@ export function setRestore(
   { namespaceIds, restore }: ChangeOf<'set-restore'>,
 ): ClusterMetadata {
   const targets = new Set(namespaceIds.map((id) => namespaceWithId(state, id)));
-  const namespaces = state.namespaces.map((one) => (targets.has(one) ? { ...one, restore } : one));
+  const changed = (namespace: Namespace): Namespace => {
+    const next = { ...withoutCancelledRestore(namespace), restore };
+    const cancelled = restore === undefined ? unfinishedRestore(namespace) : undefined;
+    if (cancelled === undefined || state.settings.earlyPurgeSinceMs === undefined) return next;
+    return { ...next, cancelledRestoreMs: versionOfRestore(cancelled).ms };
+  };
+  const namespaces = state.namespaces.map((one) => (targets.has(one) ? changed(one) : one));
   return { ...state, namespaces };
+}
+
+/**
+ * Replaces the settings. A cancelled restore can be resumed only while its grace period is the same,
+ * because a shorter one may let a purge pass it.
+ */
+export function setSettings(state: ClusterMetadata, settings: ClusterSettings): ClusterMetadata {
+  const ends = (one: Namespace): boolean =>
+    one.cancelledRestoreMs !== undefined && graceOf(settings, one) !== graceOf(state.settings, one);
+  if (!state.namespaces.some(ends)) return { ...state, settings };
+  const namespaces = state.namespaces.map((one) =>
+    ends(one) ? withoutCancelledRestore(one) : one,
+  );
+  return { ...state, settings, namespaces };
+}
+
+function withoutCancelledRestore({ cancelledRestoreMs: _, ...namespace }: Namespace): Namespace {
+  return namespace;
 }
 
 /** @throws KvError KV_NAMESPACE_UNKNOWN */

@@ -1,7 +1,8 @@
 import { exactDuration, parseDuration } from '../../stdx/duration.js';
 import { exactSize, parseSize } from '../../stdx/size.js';
 import { badUsage, KvError } from '../errors.js';
-import { forgottenAgeAt } from '../repair/forgotten-age.js';
+import { graceOf } from '../repair/cut-offs.js';
+import { forgottenAgeMs, GRACE_CHANGE_MS, forgottenAgeAt } from '../repair/forgotten-age.js';
 import {
   SETTING_NAMES,
   settingOf,
@@ -11,7 +12,7 @@ import {
   type SettingName,
   type SettingValue,
 } from '../settings.js';
-import type { ClusterMetadata } from './cluster-metadata.js';
+import type { ClusterMetadata, NamespaceSpec } from './cluster-metadata.js';
 
 /** New values. Undefined lets each node derive its own. */
 export type SettingEdits = ReadonlyMap<SettingName, SettingValue | undefined>;
@@ -75,22 +76,71 @@ export function editSettings(
 ): ClusterSettings {
   const after = [...edits].reduce(withValue, before);
   if (after === before) return before;
-  const { graceMs, hintWindowMs } = after;
-  const grace = `tombstone-grace (${exactDuration(graceMs)})`;
-  if (hintWindowMs >= graceMs)
-    throw settingRefused(
-      `hint-window (${exactDuration(hintWindowMs)}) must be shorter than ${grace}, or a late hint could revive a deleted key: change both`,
-    );
+  checkGrace(after, { graceMs: after.graceMs, title: 'tombstone-grace' });
   if ((settingOf(after, 'hint-peer-space') ?? 0) > (settingOf(after, 'hint-space') ?? Infinity))
     throw settingRefused('hint-peer-space must not be larger than hint-space: change both');
-  if (graceMs === before.graceMs) return after;
-  const feed = namespaces.find(({ changesMs = 0 }) => changesMs > graceMs);
-  if (feed !== undefined && graceMs < before.graceMs)
-    throw settingRefused(
-      `the feed of namespace ${feed.name} keeps changes for longer than ${grace}, so its consumers could get deletions without versions: shorten the feed first`,
-      `kv namespace show ${feed.name}`,
-    );
+  for (const namespace of namespaces) checkGraceOf(namespace, after, graceOf(before, namespace));
+  const concernsPurges =
+    after.graceMs !== before.graceMs || forgottenAgeMs(after) !== forgottenAgeMs(before);
+  return concernsPurges ? withGraceChange(before, after, atMs) : after;
+}
+
+/** Returns the settings with which expired values are purged early, or the same if they are. */
+export function finishUpgrade(before: ClusterSettings, atMs: number): ClusterSettings {
+  if (before.earlyPurgeSinceMs !== undefined) return before;
+  const earlyPurgeSinceMs = atMs + GRACE_CHANGE_MS;
+  return withGraceChange(before, { ...before, earlyPurgeSinceMs }, atMs);
+}
+
+function withGraceChange(
+  before: ClusterSettings,
+  after: ClusterSettings,
+  atMs: number,
+): ClusterSettings {
   return { ...after, graceChange: { atMs, formerAgeMs: forgottenAgeAt(before, atMs) } };
+}
+
+/**
+ * Checks a namespace's new grace period, which was `formerMs` until now.
+ * @throws KvError KV_USAGE, KV_SETTING_REFUSED
+ */
+export function checkOwnGrace(
+  namespace: NamespaceSpec,
+  settings: ClusterSettings,
+  formerMs: number,
+): void {
+  if (namespace.graceMs !== undefined) {
+    parseValue('tombstone-grace', exactDuration(namespace.graceMs));
+    if (settings.earlyPurgeSinceMs === undefined)
+      throw settingRefused(
+        "a namespace can have its own tombstone-grace only after the cluster's upgrade is finished",
+        'kv cluster upgrade --finish',
+      );
+  }
+  checkGraceOf(namespace, settings, formerMs);
+}
+
+function checkGraceOf(namespace: NamespaceSpec, settings: ClusterSettings, formerMs: number): void {
+  const { name, changesMs = 0 } = namespace;
+  const graceMs = graceOf(settings, namespace);
+  const title =
+    namespace.graceMs === undefined ? 'tombstone-grace' : `the tombstone-grace of ${name}`;
+  checkGrace(settings, { graceMs, title });
+  if (graceMs < formerMs && changesMs > graceMs)
+    throw settingRefused(
+      `the feed of namespace ${name} keeps changes for longer than tombstone-grace (${exactDuration(graceMs)}), so its consumers could get deletions without versions: shorten the feed first`,
+      `kv namespace show ${name}`,
+    );
+}
+
+function checkGrace(
+  { hintWindowMs }: ClusterSettings,
+  { graceMs, title }: { readonly graceMs: number; readonly title: string },
+): void {
+  if (hintWindowMs >= graceMs)
+    throw settingRefused(
+      `hint-window (${exactDuration(hintWindowMs)}) must be shorter than ${title} (${exactDuration(graceMs)}), or a late hint could revive a deleted key: change both`,
+    );
 }
 
 function withValue(
@@ -117,5 +167,6 @@ export function describeSettings(before: ClusterSettings, after: ClusterSettings
       ? []
       : `${name} changes from ${text(before)} to ${text(after)}`;
   });
+  if (before.earlyPurgeSinceMs !== after.earlyPurgeSinceMs) changes.push('the upgrade is finished');
   return changes.join(', ') || 'the cluster settings change';
 }

@@ -43,6 +43,7 @@ import { memberOf } from './member-of.js';
 import { checkDescriptor, checkId, checkName, checkTokens } from './member-rules.js';
 import { formatOf, formatOfEntry } from './metadata-format.js';
 import {
+  setSettings,
   alterNamespace,
   createNamespace,
   DEFAULT_NAMESPACE,
@@ -117,7 +118,7 @@ function nextState(state: ClusterMetadata | undefined, entry: MetadataEntry): Cl
     throw new KvError('KV_NOT_READY', 'this node does not belong to a cluster yet');
   const minFormat = Math.max(state.minFormat, formatOfEntry(entry));
   if (change.kind === 'set-settings')
-    return { ...state, settings: change.settings, epoch, minFormat };
+    return { ...setSettings(state, change.settings), epoch, minFormat };
   if (change.kind === 'recover')
     return { ...recoverVoters(state, change, entry), epoch, minFormat };
   const changed = isSecurityChange(change)

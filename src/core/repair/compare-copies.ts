@@ -1,6 +1,7 @@
 import { compareBytes, toHex } from '../../stdx/bytes.js';
 import type { RecordDigest } from '../messages.js';
 import { compareHeads } from '../version/reconcile.js';
+import { isPurgeable, type CutOffs } from './cut-offs.js';
 
 /** One record in a replica's listing. */
 export interface ListedCopy {
@@ -18,8 +19,7 @@ export interface ReplicaList {
   readonly unreadable: ReadonlySet<string>;
   /**
    * The purge watermark. The replica has received every record up to this timestamp that was not
-   * later overwritten or deleted, and has purged tombstones that old. Any such record that it lacks
-   * is therefore dead.
+   * later overwritten or deleted. Any such record that it lacks is therefore dead.
    */
   readonly watermarkMs: number;
 }
@@ -44,8 +44,8 @@ export type CopyTask =
     };
 
 /**
- * Computes the tasks that reconcile replicas listed at the same time. Tombstones up to `purgedUpToMs`,
- * the highest watermark, count as absent: a replica may keep them indefinitely, but they are never
+ * Computes the tasks that reconcile replicas listed at the same time. Records that are purgeable by
+ * `purged`, the highest cut-offs, count as absent: a replica may keep them indefinitely, but they are never
  * propagated.
  *
  * A record is dead if it is at or below the watermark of a replica that lacks the key. The
@@ -57,7 +57,7 @@ export type CopyTask =
  */
 export function compareCopies(
   lists: readonly ReplicaList[],
-  purgedUpToMs: number,
+  purged: CutOffs,
   merges = false,
 ): readonly CopyTask[] {
   const tasks: CopyTask[] = [];
@@ -69,9 +69,7 @@ export function compareCopies(
       const copy = copies[cursors[replica]!];
       if (copy === undefined || compareBytes(copy.dataKey, dataKey) !== 0) return undefined;
       cursors[replica]! += 1;
-      return copy.digest.tombstone && copy.digest.version.ms <= purgedUpToMs
-        ? undefined
-        : copy.digest;
+      return isPurgeable(copy.digest, purged) ? undefined : copy.digest;
     });
     const name = toHex(dataKey);
     const hidden = lists.map(({ unreadable }) => unreadable.has(name));
@@ -84,6 +82,15 @@ export function compareCopies(
     if (merges && isLive) tasks.push(...exchangesOf(dataKey, held, hidden));
     else tasks.push(task);
   }
+}
+
+/**
+ * Adapts the lists of a backup's parts. One that was sealed before the last purge may lack the
+ * tombstone too, so it cannot vouch for a record that the others lack.
+ */
+export function asBackupParts(lists: readonly ReplicaList[]): readonly ReplicaList[] {
+  const highestMs = Math.max(...lists.map(({ watermarkMs }) => watermarkMs));
+  return lists.map((list) => (list.watermarkMs < highestMs ? { ...list, watermarkMs: 0 } : list));
 }
 
 /** Sends each distinct set to every replica that holds another, so that all end with the union. */

@@ -46,12 +46,14 @@ export type RepairRequestBody =
   /** Checks that the replica can take part, and fetches its purge watermarks. */
   | { readonly kind: 'begin'; readonly runs: readonly SlotRun[] }
   /**
-   * Purges tombstones up to these watermarks, capped by the replica's own. This removes most
+   * Purges the tombstones of these slots, up to the replica's own cut-offs. This removes most
    * differences caused by purge timing.
    */
   | {
       readonly kind: 'settle';
+      /** The delete cut-offs. Releases up to 0.8.0 purge no further. */
       readonly watermarks: readonly ValuedRun[];
+      readonly onlyExpired?: boolean | undefined;
       /** Cursor from the previous reply; undefined for the first request. */
       readonly after: Uint8Array | undefined;
     }
@@ -125,8 +127,9 @@ export type RepairRequestBody =
   | {
       readonly kind: 'complete';
       readonly runs: readonly SlotRun[];
-      /** 0 leaves the watermark unchanged. */
+      /** The delete cut-off. 0 leaves both unchanged. */
       readonly watermarkMs: number;
+      readonly expiredMs?: number | undefined;
       readonly boot: number;
       readonly agoMs: number;
     }
@@ -174,7 +177,11 @@ export type RepairReply =
   | {
       readonly kind: 'begun';
       readonly boot: number;
+      /** The delete cut-offs, and the expiry cut-offs that are set. */
       readonly watermarks: readonly ValuedRun[];
+      readonly expired?: readonly ValuedRun[] | undefined;
+      /** Its clock has not been compared, so it may issue old versions, and no cut-off may rise. */
+      readonly isClockUnconfirmed?: boolean | undefined;
       /**
        * The replica lost data in these slots and has not fully recovered. Older releases never set
        * this.

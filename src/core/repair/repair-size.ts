@@ -49,7 +49,7 @@ export function repairRequestBytes({ body }: RepairRequest): number {
 export function repairReplyBytes(reply: RepairReply): number {
   switch (reply.kind) {
     case 'begun':
-      return reply.watermarks.length * RUN_BYTES;
+      return (reply.watermarks.length + (reply.expired?.length ?? 0)) * RUN_BYTES;
     case 'hashes':
       return reply.hashes.byteLength;
     case 'sums':

@@ -17,6 +17,8 @@ export interface NamespacesView {
   readonly cluster: string;
   readonly epoch: number;
   readonly namespaces: readonly NamespaceView[];
+  /** The grace period of a namespace without its own. Absent before 0.9.0. */
+  readonly graceMs?: number | undefined;
 }
 
 /** A request to change a namespace. `alter` leaves omitted settings unchanged. */

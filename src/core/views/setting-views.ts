@@ -2,6 +2,8 @@
 export interface SettingsCall {
   readonly values: Readonly<Record<string, string>>;
   readonly dryRun: boolean;
+  /** Turns the early purge on, for good. */
+  readonly finishesUpgrade?: boolean | undefined;
 }
 
 /** See `ClusterSetting` in `settings.proto`. */

@@ -155,11 +155,14 @@ export interface NamespaceTombstones {
   readonly bytes?: number | undefined;
   /** Timestamp of the oldest tombstone that a short search found, if any. */
   readonly oldestMs?: number | undefined;
+  /** Its grace period, and the age at which its expired values go if that differs. Since 0.9.0. */
+  readonly graceMs?: number | undefined;
+  readonly expiredAgeMs?: number | undefined;
   /** Slots that the node owns, and how many have a purge watermark of 0. */
   readonly slots: number;
   readonly slotsAtZero: number;
   /**
-   * The lowest watermark of these slots, or 0 if there is none yet. Tombstones up to it are purged.
+   * The lowest watermark of these slots, or 0 if there is none yet. No newer tombstone is purged.
    */
   readonly floorMs: number;
   /** Sorted by watermark, lowest first. */
@@ -178,8 +181,8 @@ export interface HeldRange {
    * Why the watermark cannot advance.
    *
    * - `owner-away`: an owner is not responding, and advancing needs all owners.
-   * - `not-repaired`: the owners have not been synchronised yet, or not since a grace period passed.
-   * - `grace`: the owners are in sync, but newer tombstones are within the grace period.
+   * - `not-repaired`: the owners have not been synchronised yet, or not since a tombstone fell due.
+   * - `grace`: the owners are in sync, but no tombstone is old enough yet.
    */
   readonly heldBy: 'owner-away' | 'not-repaired' | 'grace';
   /** Unavailable owners. */

@@ -25,7 +25,7 @@ import type {
 } from '../../core/metadata/cluster-metadata.js';
 import { awaitingNodes } from '../../core/metadata/initial-nodes.js';
 import { majority } from '../../core/metadata/voters.js';
-import { forgottenAgeAt } from '../../core/repair/forgotten-age.js';
+import { forgottenAgeAt, graceAgeAt } from '../../core/repair/forgotten-age.js';
 import { tokenOf } from '../../core/ring/token.js';
 import type { Requester } from '../../core/security/requester.js';
 import { recordOfSet } from '../../core/siblings/set-codec.js';
@@ -119,7 +119,11 @@ export class RestoreService implements RestoreCalls {
     await this.#catchUp(Math.max(change.epoch, ...namespaceIds), remainingMs);
     const decide = (state: ClusterMetadata): MetadataChange | undefined =>
       decideRestore(state, change, () =>
-        this.#checkAge(versionOfRestore(change), step === 'check'),
+        this.#checkAge(
+          versionOfRestore(change),
+          namespaceIds.map((id) => restoredNamespace(state, id)),
+          step === 'check',
+        ),
       );
     let state = this.#metadata();
     if (step === 'check') decide(state);
@@ -145,7 +149,8 @@ export class RestoreService implements RestoreCalls {
     await this.#catchUp(Math.max(namespaceId, batch.epoch ?? 0), remainingMs);
     await this.#refuseCancelled(batch, remainingMs);
     const namespace = restoredNamespace(this.#metadata(), namespaceId);
-    if (unfinishedRestore(namespace)?.version !== formatVersion(version)) this.#checkAge(version);
+    if (unfinishedRestore(namespace)?.version !== formatVersion(version))
+      this.#checkAge(version, [namespace]);
     const startMs = clock.monotonicMs();
     await coordinator.admitRestored({ namespace, values: records }, remainingMs, () =>
       writeRestored(
@@ -199,7 +204,7 @@ export class RestoreService implements RestoreCalls {
    * purged deletes. A trial may carry the wall time in place of a version, so the clock's lead does
    * not count towards its age.
    */
-  #checkAge({ ms }: Version, isTrial = false): void {
+  #checkAge({ ms }: Version, targets: readonly Namespace[], isTrial = false): void {
     const { settings } = this.#metadata();
     const { hlc } = this.#parts;
     const ageMs = hlc.versionMs() - ms;
@@ -208,10 +213,11 @@ export class RestoreService implements RestoreCalls {
         'KV_CLOCK_SKEW',
         `the restore's version is ${formatDuration(-ageMs)} ahead of this node's clock; check the nodes' clocks`,
       );
-    if (
-      ageMs - (isTrial ? hlc.leadMs() : 0) >
-      AGE_SHARE * forgottenAgeAt(settings, hlc.versionMs())
-    )
+    const purgedAgeOf = ({ graceMs, cancelledRestoreMs }: Namespace): number =>
+      cancelledRestoreMs === ms
+        ? graceAgeAt(settings, hlc.versionMs(), graceMs)
+        : forgottenAgeAt(settings, hlc.versionMs());
+    if (ageMs - (isTrial ? hlc.leadMs() : 0) > AGE_SHARE * Math.min(...targets.map(purgedAgeOf)))
       throw new KvError(
         'KV_RESTORE_REFUSED',
         `the restore began ${formatDuration(ageMs)} ago, so continuing could undo later deletes: restore into an empty namespace instead`,

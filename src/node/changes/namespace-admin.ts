@@ -8,6 +8,8 @@ import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { editedOptions } from '../../core/metadata/namespace-options.js';
 import { createNamespace, namespaceNamed } from '../../core/metadata/namespaces.js';
 import { effectiveReplication } from '../../core/metadata/replication.js';
+import { checkOwnGrace } from '../../core/metadata/setting-changes.js';
+import { graceOf } from '../../core/repair/cut-offs.js';
 import type { Requester } from '../../core/security/requester.js';
 import type {
   NamespaceChange,
@@ -21,6 +23,7 @@ import { checkReplicasExist } from '../rebalance/check-replicas-remain.js';
 import type { ClusterReports } from '../reports/cluster-reports.js';
 import { membersBehind } from '../reports/members-behind.js';
 import type { ContextParts } from '../services.js';
+import { checkGraceChange } from './grace-change.js';
 
 export interface NamespaceAdminParts extends ContextParts<'clock' | 'metadata'> {
   readonly reports: Pick<ClusterReports, 'fetch'>;
@@ -44,6 +47,7 @@ export class NamespaceAdmin {
       cluster: metadata.clusterName,
       epoch: metadata.epoch,
       namespaces: metadata.namespaces.map((one) => viewOf(metadata, one)),
+      graceMs: metadata.settings.graceMs,
     };
   }
 
@@ -51,7 +55,7 @@ export class NamespaceAdmin {
    * Commits a change, then waits briefly for all reachable nodes to apply it. Those nodes can then
    * serve a new namespace immediately.
    * @throws KvError KV_NAMESPACE_UNKNOWN, KV_NAMESPACE_EXISTS, KV_USAGE, KV_LEVEL_UNKNOWN,
-   * KV_LEVEL_NOT_HERE, KV_NO_VOTER_MAJORITY
+   * KV_LEVEL_NOT_HERE, KV_NO_VOTER_MAJORITY, KV_SETTING_REFUSED
    */
   async change(
     change: NamespaceChange,
@@ -61,14 +65,20 @@ export class NamespaceAdmin {
     const { clock, metadata } = this.#parts;
     const endMs = clock.monotonicMs() + remainingMs;
     let before: Namespace | undefined;
-    const decide = ({ metadata: state }: ClusterView): MetadataChange => {
+    const decide = (view: ClusterView): MetadataChange | Promise<MetadataChange> => {
+      const { metadata: state } = view;
       before =
         change.action === 'create' ? undefined : namespaceNamed(state.namespaces, change.name);
       if (change.action === 'create' && (state.plan ?? state.staged) !== undefined)
         // `createNamespace` runs first, so an invalid namespace is reported before any conflict
         // with the plan.
         checkReplicasExist(createNamespace(state, change.namespace), change.namespace);
-      return entryOf(change, before);
+      const entry = entryOf(change, before);
+      if (entry.kind === 'create-namespace') checkOwnGrace(entry.namespace, state.settings, 0);
+      if (entry.kind !== 'alter-namespace' || before === undefined) return entry;
+      if (entry.graceMs === before.graceMs) return entry;
+      const after = { ...before, graceMs: entry.graceMs, changesMs: entry.changesMs };
+      return this.#checkNewGrace(view, { before, after }, endMs).then(() => entry);
     };
     const view = await metadata.change(decide, remainingMs, by);
     const { metadata: state } = view;
@@ -84,6 +94,20 @@ export class NamespaceAdmin {
       behind: await membersBehind(this.#parts, view, propagationMs),
     };
   }
+
+  async #checkNewGrace(
+    view: ClusterView,
+    { before, after }: Readonly<Record<'before' | 'after', Namespace>>,
+    endMs: number,
+  ): Promise<void> {
+    const { settings } = view.metadata;
+    const fromMs = graceOf(settings, before);
+    checkOwnGrace(after, settings, fromMs);
+    const leftMs = endMs - this.#parts.clock.monotonicMs();
+    const waitMs = Math.min(LIMITS.namespacePropagationMs, leftMs / 2);
+    const away = await membersBehind(this.#parts, view, waitMs);
+    checkGraceChange(view, away, { namespaces: [before], fromMs, toMs: graceOf(settings, after) });
+  }
 }
 
 function entryOf(change: NamespaceChange, before: Namespace | undefined): MetadataChange {
@@ -93,6 +117,7 @@ function entryOf(change: NamespaceChange, before: Namespace | undefined): Metada
   return { kind: 'alter-namespace', id: before.id, ...editedOptions(before, change) };
 }
 
-function viewOf(state: ClusterMetadata, { feed: _, ...namespace }: Namespace): NamespaceView {
+function viewOf(state: ClusterMetadata, stored: Namespace): NamespaceView {
+  const { feed: _, cancelledRestoreMs: __, ...namespace } = stored;
   return { ...namespace, copies: effectiveReplication(state, namespace) };
 }

@@ -1,10 +1,11 @@
-import { expected, KvError } from '../../core/errors.js';
+import { badUsage, expected, KvError } from '../../core/errors.js';
 import { FEATURES } from '../../core/features.js';
 import { LIMITS } from '../../core/limits.js';
 import type { MetadataChange } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import {
   editSettings,
+  finishUpgrade,
   parseEdits,
   rangeText,
   settingRefused,
@@ -22,6 +23,7 @@ import { joinedView } from '../joined-view.js';
 import { refuseUnreadable } from '../metadata/older-members.js';
 import { membersBehind } from '../reports/members-behind.js';
 import type { ContextParts } from '../services.js';
+import { checkGraceChange, refuseAway } from './grace-change.js';
 import type { NamespaceAdminParts } from './namespace-admin.js';
 
 export interface SettingsAdminParts
@@ -53,6 +55,10 @@ export class SettingsAdmin {
     const endMs = clock.monotonicMs() + remainingMs * CHANGE_SHARE;
     const attempt = { leftMs: () => endMs - clock.monotonicMs(), by };
     const edits = parseEdits(call.values);
+    if (call.finishesUpgrade === true) {
+      if (edits.size > 0 || call.dryRun) throw badUsage('finish the upgrade in a call of its own');
+      return await this.#finishUpgrade(attempt);
+    }
     // A node that is behind could take a change for one that has already been made.
     if (edits.size > 0) await metadata.syncWithVoters(attempt.leftMs());
     const view = joinedView(metadata);
@@ -73,6 +79,20 @@ export class SettingsAdmin {
       ...this.#viewOf(changed, before, wanted),
       behind: await this.#behind(changed, attempt),
     };
+  }
+
+  async #finishUpgrade(attempt: Attempt): Promise<SettingsView> {
+    const { metadata, hlc } = this.#parts;
+    const decide = (view: ClusterView): Promise<MetadataChange> | undefined => {
+      if (!hlc.isCompared()) throw unconfirmedClock('cannot finish the upgrade');
+      const settings = finishUpgrade(view.metadata.settings, Math.floor(hlc.versionMs()));
+      if (settings === view.metadata.settings) return undefined;
+      return refuseUnreadable(this.#parts, view.metadata, 'earlyPurge')
+        .then(() => this.#checkMembers(view, settings, attempt))
+        .then(() => ({ kind: 'set-settings', settings }));
+    };
+    const view = await metadata.change(decide, attempt.leftMs(), attempt.by);
+    return this.#viewOf(view, view.metadata.settings, view.metadata.settings);
   }
 
   /** No node may still replay hints of an age at which the others already purge tombstones. */
@@ -107,8 +127,11 @@ export class SettingsAdmin {
 
   #edit({ metadata }: ClusterView, edits: SettingEdits): ClusterSettings {
     const { hlc } = this.#parts;
-    if (edits.has('tombstone-grace') && !hlc.isCompared())
-      throw unconfirmedClock('cannot change tombstone-grace');
+    // Such a change is dated.
+    const isEarly = metadata.settings.earlyPurgeSinceMs !== undefined;
+    for (const name of edits.keys())
+      if ((name === 'tombstone-grace' || (name === 'hint-window' && isEarly)) && !hlc.isCompared())
+        throw unconfirmedClock(`cannot change ${name}`);
     return editSettings(metadata, edits, Math.floor(hlc.versionMs()));
   }
 
@@ -116,25 +139,12 @@ export class SettingsAdmin {
   async #checkMembers(view: ClusterView, after: ClusterSettings, attempt: Attempt): Promise<void> {
     const { settings: before, namespaces, members } = view.metadata;
     const dropsHints = after.hintWindowMs < before.hintWindowMs;
-    if (!dropsHints && after.graceMs === before.graceMs) return;
+    const finishes = after.earlyPurgeSinceMs !== before.earlyPurgeSinceMs;
+    if (!dropsHints && !finishes && after.graceMs === before.graceMs) return;
     const away = await this.#behind(view, attempt);
-    const refusal = (risk: string): KvError =>
-      settingRefused(
-        `${namesText(away)} did not confirm the current settings, and ${risk}: start or remove ${away.length === 1 ? 'it' : 'them'} first`,
-        'kv status',
-      );
-    if (away.length > 0 && dropsHints)
-      throw refusal('a shorter hint-window could drop the only copy of a write');
-    if (away.length > 0 && after.graceMs < before.graceMs)
-      throw refusal(
-        'may hold hints that would revive deleted keys under a shorter tombstone-grace',
-      );
-    // Only all owners of a range together can purge.
-    if (
-      away.length > 0 &&
-      namespaces.some((one) => view.ownersOf(one, 0).read.length <= away.length)
-    )
-      throw refusal('could go on purging by the former tombstone-grace');
+    if (dropsHints) refuseAway(away, 'a shorter hint-window could drop the only copy of a write');
+    if (finishes) refuseAway(away, 'may still run an earlier release');
+    checkGraceChange(view, away, { namespaces, fromMs: before.graceMs, toMs: after.graceMs });
     if (!dropsHints) return;
     const present = members.filter(({ state }) => state !== 'removed');
     const results = await this.#parts.reports.fetch(

@@ -2,9 +2,11 @@ import { expected, withClause, KvError, type ReplicaReport } from '../../core/er
 import { LIMITS } from '../../core/limits.js';
 import type { DataReply } from '../../core/messages.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
+import { inFlightMs } from '../../core/repair/forgotten-age.js';
 import { tokenOf } from '../../core/ring/token.js';
 import { encodeDataKey } from '../../core/version/data-key.js';
 import type { HlcService, VersionUse } from '../../core/version/hlc.js';
+import { highestOf } from '../../core/version/hlc.js';
 import { encodeRecord } from '../../core/version/record-codec.js';
 import { expiryOfPut } from '../../core/version/time-to-live.js';
 import { compareVersions, formatVersion, type Version } from '../../core/version/version.js';
@@ -218,6 +220,11 @@ export class WriteOperation implements TimedOperation, AttemptOwner, Waiter {
   /** Satisfies level `any` with durable hints for all replicas, when none accepts the write. */
   #fallBackToHints(attempt: WriteAttempt): void {
     if (attempt.hinted) return;
+    const supersededBy = this.#supersedeIfTooOld(attempt);
+    if (supersededBy !== undefined) {
+      this.#fail({ reason: 'its version is too old to wait as a hint', supersededBy });
+      return;
+    }
     this.#handoff.keep(attempt, (kept) => {
       if (attempt !== this.#attempt) return;
       const { version, route } = attempt;
@@ -229,6 +236,16 @@ export class WriteOperation implements TimedOperation, AttemptOwner, Waiter {
       else if (attempt.quorum.verdict() === 'impossible')
         this.#fail({ reason: 'hints could not be stored for them' });
     });
+  }
+
+  /** A purge could pass a client's old version while the hint, its only copy, is still valid. */
+  #supersedeIfTooOld({ route }: WriteAttempt): Version | undefined {
+    const { settings } = route.planCache.view.metadata;
+    const { version } = this.#task.request;
+    if (version === undefined || settings.earlyPurgeSinceMs === undefined) return undefined;
+    const nowMs = this.context.hlc.versionMs();
+    if (nowMs - version.ms <= inFlightMs(settings)) return undefined;
+    return highestOf(Math.floor(nowMs - settings.clockSkewMaxMs));
   }
 
   #acknowledge(attempt: WriteAttempt): void {

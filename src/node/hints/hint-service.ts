@@ -242,15 +242,17 @@ export class HintService implements HintSink {
    * Returns the time until a hint expires. Nothing expires before the clock is compared with a
    * peer's, because it may be hours ahead.
    */
-  #leftMs(storedMs: number): number {
+  #leftMs(storedMs: number, versionMs = storedMs): number {
     const { hlc } = this.#parts;
     const settings = this.#settings();
     if (!hlc.isCompared()) return settings.hintWindowMs;
     // The hints of a backup may have any age, and its restore holds the purge watermarks below them.
     if (unfinishedByNode(this.#parts.metadata.current()?.metadata)) return settings.hintWindowMs;
     const nowMs = hlc.versionMs();
-    // A longer window must not bring back a hint that is older than a purged tombstone.
-    if (nowMs - storedMs >= forgottenAgeAt(settings, nowMs)) return 0;
+    // Its key's tombstone may be purged, and a new owner has no watermark that would reject it.
+    const isEarly = settings.earlyPurgeSinceMs !== undefined;
+    const fromMs = isEarly ? Math.min(storedMs, versionMs) : storedMs;
+    if (nowMs - fromMs >= forgottenAgeAt(settings, nowMs)) return 0;
     return windowLeftMs(storedMs, nowMs, settings.hintWindowMs);
   }
 
@@ -289,7 +291,7 @@ export class HintService implements HintSink {
       delivery: this.#delivery,
       remote: this.#remote,
       metrics: this.#metrics,
-      leftMs: (storedMs) => this.#leftMs(storedMs),
+      leftMs: (storedMs, versionMs) => this.#leftMs(storedMs, versionMs),
       mayReplay: () => this.#mayReplay(target),
       onBegun: (delivered) => {
         this.#events.reportBegun(target, delivered + (this.#hints.tallies.of(target)?.count ?? 0));

@@ -2,7 +2,11 @@ import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { loweredRate, raisedRate } from '../../core/rate-steps.js';
-import { isTombstoneRecord } from '../../core/version/record-codec.js';
+import {
+  isSetRecord,
+  isTombstoneRecord,
+  versionOfRecord,
+} from '../../core/version/record-codec.js';
 import type { Buggify } from '../../env/buggify.js';
 import { PACE } from '../../pacing/pace-limits.js';
 import type { PacerEnv } from '../../pacing/pacer.js';
@@ -22,7 +26,7 @@ export interface TargetReplayParts extends PacerEnv {
   readonly buggify: Buggify;
   readonly metrics: HintMetrics;
   /** Time until a hint stored at `storedMs` expires; zero if it has expired. */
-  readonly leftMs: (storedMs: number) => number;
+  readonly leftMs: (storedMs: number, versionMs?: number) => number;
   /** Whether hints may be sent to the target now. */
   readonly mayReplay: () => boolean;
   /**
@@ -300,8 +304,11 @@ export class TargetReplay {
     return this.#parts.hints.tallies.of(this.#parts.target)?.count ?? 0;
   }
 
-  #isExpired({ id }: StoredHint): boolean {
-    return this.#parts.leftMs(id.storedMs) === 0;
+  #isExpired({ id, hint }: StoredHint): boolean {
+    // A set's version is that of its newest dot, which may be much older than the write.
+    const isPlain = hint !== undefined && !isSetRecord({ header: hint.record });
+    const versionMs = isPlain ? versionOfRecord(hint.record).ms : undefined;
+    return this.#parts.leftMs(id.storedMs, versionMs) === 0;
   }
 
   #mayContinue(): boolean {

@@ -2,7 +2,7 @@ import { asKvError, KvError } from '../../core/errors.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import { stageOf } from '../../core/security/security-state.js';
 import { openNotice, stepsText } from '../../core/security/security-summary.js';
-import { DEFAULT_SETTINGS } from '../../core/settings.js';
+import { NEW_CLUSTER_SETTINGS } from '../../core/settings.js';
 import type { NodeEnv } from '../../env/env.js';
 import { StoreDamage } from '../../env/store-damage.js';
 import { TaskGroup } from '../../env/task-group.js';
@@ -328,7 +328,7 @@ async function intentOf(
   const env = seedEnv(parts.env, tls);
   const certified = known === undefined ? tls.directory.current()?.own.cluster : undefined;
   const clusterName = given ?? certified;
-  const begin = { kind: 'init', clusterName, settings: DEFAULT_SETTINGS } as const;
+  const begin = { kind: 'init', clusterName, settings: NEW_CLUSTER_SETTINGS } as const;
   if (join.length === 0) return init ? begin : { kind: 'restart' };
   const own = formatAddress(parts.own);
   const others = join.filter((address) => formatAddress(address) !== own);

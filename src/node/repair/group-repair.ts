@@ -1,27 +1,25 @@
 import { unfinishedByNode } from '../../core/backup/restore-state.js';
-import { watermarkLimitMs } from '../../core/backup/restore-state.js';
 import { KvError } from '../../core/errors.js';
 import { FORWARDING_SINCE } from '../../core/messages.js';
-import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import { forgottenBy, isDeclaredDead } from '../../core/rebalance/forgotten.js';
 import { streamRateOf } from '../../core/rebalance/plan-entries.js';
 import { healingPlan } from '../../core/rebalance/topology-plan.js';
-import { forgottenAgeMs, GRACE_CHANGE_MS } from '../../core/repair/forgotten-age.js';
+import { NO_CUT_OFFS } from '../../core/repair/cut-offs.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { RepairRequestBody, RepairReply } from '../../core/repair/repair-messages.js';
-import type { HlcService } from '../../core/version/hlc.js';
 import { pause } from '../../env/pause.js';
 import type { Random } from '../../env/random.js';
 import type { PacerEnv } from '../../pacing/pacer.js';
 import type { Pacer } from '../../pacing/pacer.js';
 import { getOrAdd } from '../../stdx/maps.js';
-import type { PurgeWatermarks } from '../../store/api/access.js';
 import type { HandoverScope, StateHandover } from '../serial/state-handover.js';
 import type { ContextParts } from '../services.js';
 import { LinkWindow } from './link-window.js';
 import { copyLogs, type CopiedSlots, type GainedGroup, type LogCopyParts } from './log-copy.js';
+import { PurgeSchedule, type PurgeScheduleParts } from './purge-schedule.js';
 import { RangeRepair, type BegunReply, type RangeRepairParts } from './range-repair.js';
 import { NOTHING_DONE, sumOf, type RangeRepairResult } from './range-result.js';
 import { isCurrent, type RepairGroup } from './repair-groups.js';
@@ -34,8 +32,8 @@ export interface GroupRepairParts
   extends ContextParts<'ownId' | 'log' | 'metadata' | 'liveness' | 'peers'>, PacerEnv {
   readonly random: Pick<Random, 'nextU32'>;
   readonly replica: RepairReplica;
-  readonly hlc: HlcService;
-  readonly watermarks: PurgeWatermarks;
+  readonly hlc: PurgeScheduleParts['hlc'];
+  readonly store: PurgeScheduleParts['store'];
   /** Creates the additional steps for a serial namespace. */
   readonly handover?: ((scope: HandoverScope) => StateHandover) | undefined;
 }
@@ -50,6 +48,8 @@ export interface GroupRepairOptions {
   readonly sharedBy?: (() => number) | undefined;
   /** An operator expects the repair to purge all that it may, however little. */
   readonly isRequested?: boolean | undefined;
+  /** The repair runs only to purge expired values, and reads no deletes. */
+  readonly onlyExpired?: boolean | undefined;
   /** The repair fails as soon as it finds a difference. */
   readonly expectsEqual?: boolean | undefined;
   /** Once it aborts, differing slots are repaired without waiting for writes in flight. */
@@ -111,6 +111,7 @@ interface BegunAttempt {
 export class GroupRepairs {
   readonly #parts: GroupRepairParts;
   readonly pace: RepairPace;
+  readonly purges: PurgeSchedule;
   readonly #planLimit: Pacer;
   /** One for each other data centre, and one for each node in this one. */
   readonly #windows = new Map<string, LinkWindow>();
@@ -119,6 +120,7 @@ export class GroupRepairs {
     this.#parts = parts;
     const { metadata } = parts;
     this.pace = new RepairPace(parts.clock, () => metadata.current()?.metadata.plan !== undefined);
+    this.purges = new PurgeSchedule(parts);
     this.#planLimit = streamLimit(parts, () => streamRateOf(metadata.current()?.metadata ?? {}));
   }
 
@@ -146,7 +148,7 @@ export class GroupRepairs {
     tries: Tries,
   ): Promise<GroupRepairEnd> {
     const { metadata, clock } = this.#parts;
-    const { signal, onStep, onDone, expectsEqual, hurry } = options;
+    const { signal, onStep, onDone } = options;
     const view = metadata.current();
     if (view === undefined || !view.metadata.opened) return 'alone';
     // Requests carry the current epoch, so replicas could not detect that a stale group omits an
@@ -175,15 +177,23 @@ export class GroupRepairs {
     const gainers = queried.flatMap((id, partnerIndex) =>
       group.gainers?.includes(id) ? [partnerIndex] : [],
     );
-    const watermarkMs =
-      isWhole && !isMoving ? this.#nextWatermarkMs(group, view.metadata, options) : 0;
+    const { deletedMs: watermarkMs, expiredMs } = isWhole
+      ? this.purges.planOf(group, options)
+      : NO_CUT_OFFS;
     const isFar = partners.some(({ scans }) => scans === 'far');
     const tryIndex = tries.done.push(NOTHING_DONE) - 1;
     const paces = this.#paceOf(group, options, { nodeIds: queried, isFar, signal, checkpoint });
     const steps = { partners: queried, isPurge: watermarkMs > 0, pace: paces.bulkPace };
     const merges = holdsSets(view, group);
     const isRestoring = unfinishedByNode(view.metadata) !== undefined;
-    const known = { expectsEqual, hurry, filled: options.copied?.filledOf(group) };
+    const { expectsEqual, hurry, onlyExpired } = options;
+    const known = {
+      expectsEqual,
+      hurry,
+      expiredMs,
+      onlyExpired,
+      filled: options.copied?.filledOf(group),
+    };
     const repair = new RangeRepair(
       { runs, partners, isWhole, watermarkMs, isMoving, gainers, merges, isRestoring, ...known },
       {
@@ -403,51 +413,6 @@ export class GroupRepairs {
 
   isAlive(nodeId: NodeId): boolean {
     return nodeId === this.#parts.ownId || this.#parts.liveness.stateOf(nodeId) === 'up';
-  }
-
-  /**
-   * Returns the purge watermark to set once the owners are in sync, or 0 for no change. No hint,
-   * delayed write or skewed clock can add a version at or below it.
-   */
-  #nextWatermarkMs(
-    { namespace, runs }: RepairGroup,
-    { settings, namespaces }: ClusterMetadata,
-    { isRequested = false }: GroupRepairOptions,
-  ): number {
-    const { hlc, watermarks } = this.#parts;
-    // The gainers of an interrupted plan keep their records but miss deletes, like a down owner.
-    if (this.#parts.metadata.current()?.metadata.plan?.origin !== undefined) return 0;
-    // Watermarks are durable and reject older writes, so a clock that is days ahead would block
-    // writes for days.
-    if (!hlc.isCompared()) return 0;
-    if (this.#isGraceNew(settings)) return 0;
-    // Subtract the skew limit, so that even an owner with a slow clock has rejected writes this old
-    // since the repair started.
-    const watermarkMs = Math.min(
-      hlc.versionMs() - forgottenAgeMs(settings) - settings.clockSkewMaxMs,
-      watermarkLimitMs(namespaces.find(({ id }) => id === namespace)),
-    );
-    const held = runs.flatMap((run) => watermarks.within(namespace, run));
-    const lowest = held.reduce((min, { value }) => Math.min(min, value), Infinity);
-    // Raise in steps, because each costs a synced write on every owner. A short grace period needs
-    // smaller steps.
-    const stepMs = isRequested ? 1 : Math.min(REPAIR_LIMITS.watermarkStepMs, settings.graceMs / 2);
-    return watermarkMs - lowest >= stepMs ? watermarkMs : 0;
-  }
-
-  /** A write that a longer grace period admitted may still be on its way to the disk. */
-  #isGraceNew({ graceChange }: ClusterMetadata['settings']): boolean {
-    if (graceChange === undefined) return false;
-    return this.#parts.hlc.versionMs() < graceChange.atMs + GRACE_CHANGE_MS;
-  }
-
-  /** Whether the grace period has been shortened so recently that no repair purges by it yet. */
-  awaitsShorterGrace(): boolean {
-    const settings = this.#parts.metadata.current()?.metadata.settings;
-    if (settings?.graceChange === undefined || !this.#parts.hlc.isCompared()) return false;
-    return (
-      forgottenAgeMs(settings) < settings.graceChange.formerAgeMs && this.#isGraceNew(settings)
-    );
   }
 
   /** Returns a repair partner for a node, or undefined if it is unreachable. */

@@ -2,11 +2,13 @@ import { KvError } from '../../core/errors.js';
 import type { LeafRun } from '../../core/hash-tree/leaf-runs.js';
 import type { KeyBounds } from '../../core/hash-tree/spans.js';
 import {
+  asBackupParts,
   compareCopies,
   type CopyTask,
   type ListedCopy,
   type ReplicaList,
 } from '../../core/repair/compare-copies.js';
+import { NO_CUT_OFFS, type CutOffs } from '../../core/repair/cut-offs.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type {
   DroppedCopy,
@@ -42,8 +44,11 @@ export interface RangeRepairPlan {
   readonly partners: readonly RepairPartner[];
   /** True if all owners take part. Only then is the data complete up to the watermark. */
   readonly isWhole: boolean;
-  /** The new purge watermark: no more versions at or below it can arrive. 0 leaves it unchanged. */
+  /** The new delete cut-off: no more versions at or below it can arrive. 0 leaves both unchanged. */
   readonly watermarkMs: number;
+  readonly expiredMs?: number | undefined;
+  /** The purges of this repair read no deletes. */
+  readonly onlyExpired?: boolean | undefined;
   /**
    * Indexes of the partners gaining the slots. They hold only writes made since the move started.
    */
@@ -125,11 +130,9 @@ export class RangeRepair {
   #hasSpans: readonly boolean[] = [];
   #tally: RangeRepairResult = NOTHING_DONE;
   readonly #unreadable = new UnreadableCopies();
-  /**
-   * The highest watermark of any partner, per slot. Tombstones at or below it count as purged on
-   * all partners.
-   */
-  readonly #purgedUpTo = new SlotMap();
+  /** The highest cut-offs of any partner, per slot. What they cover counts as purged on all. */
+  readonly #deletedUpTo = new SlotMap();
+  readonly #expiredUpTo = new SlotMap();
   readonly #records: RecordFetch;
   /** Errors from any slot. The first also aborts the other slots in progress. */
   readonly #failures: unknown[] = [];
@@ -147,15 +150,17 @@ export class RangeRepair {
 
   /** @throws KvError if a partner is unreachable, disagrees on ownership, or fails a request */
   async run(): Promise<RangeRepairResult> {
-    const { runs, partners, isWhole, watermarkMs, isMoving = false } = this.#plan;
+    const { runs, partners, isWhole, isMoving = false } = this.#plan;
     const startMs = this.#parts.nowMs();
     this.#step('begin');
     const begun = await this.#sendToAll({ kind: 'begin', runs }, 'begun');
     this.#parts.requireEnough?.(begun);
     this.#hasSpans = begun.map(({ hasSpans }) => hasSpans);
-    for (const run of begun.flatMap(({ watermarks: partnerWatermarks }) => partnerWatermarks))
-      this.#purgedUpTo.raise(run, run.value);
-    const watermarks = this.#purgedUpTo.runs();
+    for (const { watermarks, expired = [] } of begun) {
+      for (const run of watermarks) this.#deletedUpTo.raise(run, run.value);
+      for (const run of expired) this.#expiredUpTo.raise(run, run.value);
+    }
+    const watermarks = this.#deletedUpTo.runs();
     if (watermarks.length > 0 && !isMoving) await this.#settle(watermarks);
     this.#step('hash');
     const lost = begun.flatMap(({ hasLost }, partnerIndex) => (hasLost ? [partnerIndex] : []));
@@ -167,9 +172,10 @@ export class RangeRepair {
     if (differing.length > 0) await this.#repairSlots(search, differing);
     this.#requireNoneFull();
     if (handover !== undefined) await handover.copyState();
-    const complete = async (partnerIndexes: readonly number[], upToMs: number): Promise<void> => {
+    const complete = async (partnerIndexes: readonly number[], cutOffs: CutOffs): Promise<void> => {
       const agoMs = Math.ceil(this.#parts.nowMs() - startMs);
-      const about = { kind: 'complete', runs, watermarkMs: upToMs, agoMs } as const;
+      const { deletedMs: watermarkMs, expiredMs } = cutOffs;
+      const about = { kind: 'complete', runs, watermarkMs, expiredMs, agoMs } as const;
       await Promise.all(
         partnerIndexes.map((i) =>
           callPartner(partners[i]!, { ...about, boot: begun[i]!.boot }, 'completed'),
@@ -191,15 +197,18 @@ export class RangeRepair {
       const early = partnerIndexes.filter(
         (i) => isWaiting(i) && mayServe(i) && !barred.includes(i),
       );
-      await complete(early, 0);
+      await complete(early, NO_CUT_OFFS);
     }
     await this.#awaitHealing(lost);
     this.#requireNoneFull();
     if (isWhole && this.#unreadable.count() === 0) {
       this.#step('complete');
-      await complete(partnerIndexes, watermarkMs);
-      if (watermarkMs > 0)
-        await this.#settle(runs.map(({ from, to }) => ({ from, to, value: watermarkMs })));
+      const mayRise = begun.every(({ isClockUnconfirmed }) => isClockUnconfirmed !== true);
+      const { watermarkMs: deletedMs, expiredMs = 0 } = this.#plan;
+      const cutOffs = mayRise ? { deletedMs, expiredMs } : NO_CUT_OFFS;
+      await complete(partnerIndexes, cutOffs);
+      if (cutOffs.deletedMs > 0)
+        await this.#settle(runs.map(({ from, to }) => ({ from, to, value: cutOffs.deletedMs })));
     }
     return this.#tally;
   }
@@ -224,13 +233,14 @@ export class RangeRepair {
    */
   async #settle(watermarks: readonly ValuedRun[]): Promise<void> {
     this.#step('settle');
+    const { onlyExpired } = this.#plan;
     await this.#forEachPartner(async (partner) => {
       let after: Uint8Array | undefined;
       do {
         this.#parts.checkpoint();
         const settled = await callPartner(
           partner,
-          { kind: 'settle', watermarks, after },
+          { kind: 'settle', watermarks, onlyExpired, after },
           'settled',
         );
         const { dropped, until } = settled;
@@ -316,7 +326,7 @@ export class RangeRepair {
       if (!lists.every(isPlain)) return [];
       done.add(slot);
       const replicas = lists.map((list) => ({ ...list, unreadable: new Set<string>() }));
-      return compareCopies(replicas, this.#purgedUpTo.at(slot), this.#plan.merges);
+      return this.#compare(slot, replicas);
     });
     try {
       await this.#carryOut(tasks);
@@ -383,8 +393,7 @@ export class RangeRepair {
     for (let left: number = REPAIR_LIMITS.relistings; ; left--) {
       const { replicas, until } = await this.#list(difference, page);
       try {
-        const purgedUpToMs = this.#purgedUpTo.at(difference.slot);
-        await this.#carryOut(compareCopies(replicas, purgedUpToMs, this.#plan.merges));
+        await this.#carryOut(this.#compare(difference.slot, replicas));
       } catch (error) {
         // A corrupt value shows only when it is read. The next listing reports it as unreadable.
         if (error instanceof KvError && error.code === 'KV_CORRUPT' && left > 0) continue;
@@ -393,6 +402,12 @@ export class RangeRepair {
       this.#unreadable.note(difference, replicas);
       return until;
     }
+  }
+
+  #compare(slot: number, replicas: readonly ReplicaList[]): readonly CopyTask[] {
+    const { isRestoring, merges } = this.#plan;
+    const purged = { deletedMs: this.#deletedUpTo.at(slot), expiredMs: this.#expiredUpTo.at(slot) };
+    return compareCopies(isRestoring === true ? asBackupParts(replicas) : replicas, purged, merges);
   }
 
   async #list(

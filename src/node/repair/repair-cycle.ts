@@ -9,9 +9,11 @@ import type { SlotRun } from '../../core/repair/slot-map.js';
 import { SLOT_SIZE } from '../../core/ring/token.js';
 import { inBackground } from '../../pacing/incremental.js';
 import { PACE } from '../../pacing/pace-limits.js';
+import { inTurn } from '../../pacing/work-scheduler.js';
 import { allSteps, each, Lazy, type Steps } from '../../stdx/steps.js';
 import type { ContextParts } from '../services.js';
 import type { GroupRepairEnd } from './group-repair.js';
+import { type PurgeWish } from './purge-schedule.js';
 import type { Recovery } from './recovery.js';
 import { groupingSteps } from './repair-groups.js';
 import type { RepairMetrics } from './repair-metrics.js';
@@ -124,7 +126,7 @@ export class RepairCycle {
     return { nowMs, beganMs };
   }
 
-  /** After a repair that transferred records, the next range probably lacks some too: rest less. */
+  /** After a repair that transferred or purged records, the next range probably needs one too. */
   #restMs(hasMoved: boolean): number {
     const { cycleMs, recovery, background } = this.#parts;
     const { catchUpPollMs, pollMs, pressedRestMs } = REPAIR_LIMITS;
@@ -133,7 +135,7 @@ export class RepairCycle {
     return Math.min(hasMoved || !recovery.isOver() ? catchUpPollMs : pollMs, turnMs);
   }
 
-  /** Runs the next repair that is due. Returns whether it transferred records. */
+  /** Runs the next repair that is due. Returns whether the next one should follow at once. */
   async #repairNextDue(): Promise<boolean> {
     let next: RepairProgress | undefined;
     this.#wasPressing = false;
@@ -145,9 +147,12 @@ export class RepairCycle {
       await this.#beginTimes();
       const known = this.#known;
       next = await inBackground(this.#parts, this.#turns.next(known));
+      const purge = next === undefined ? await this.#findDuePurge(known) : undefined;
+      next ??= purge?.progress;
       await inBackground(this.#parts, this.#learnGroups());
       if (known !== this.#known || this.#parts.tasks.isStopping()) return false;
-      return next !== undefined && (await this.#repair(next));
+      if (next === undefined) return false;
+      return (await this.#repair(next, purge?.wish)) || purge !== undefined;
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
       this.#noteFailure(next, error);
@@ -155,7 +160,21 @@ export class RepairCycle {
     }
   }
 
-  async #repair(next: RepairProgress): Promise<boolean> {
+  async #findDuePurge(known: readonly RepairProgress[]) {
+    const { clock, repairs, background, tasks } = this.#parts;
+    for (const progress of await inBackground(this.#parts, this.#turns.toCheck(known))) {
+      if (tasks.isStopping()) break;
+      progress.purgeCheckedMs = clock.monotonicMs();
+      const wish = await inTurn(background, { work: 'repair' }, () =>
+        repairs.purges.dueOf(progress.group),
+      );
+      if (wish !== undefined) return { progress, wish };
+    }
+    return undefined;
+  }
+
+  /** Returns whether the repair transferred records. */
+  async #repair(next: RepairProgress, purge?: PurgeWish): Promise<boolean> {
     const { clock, repairs, tasks, background, cycleMs } = this.#parts;
     const ageMs = this.#oldestAgeMs() ?? 0;
     const isPressing = isRequested(next) || isLate({ ageMs, cycleMs });
@@ -165,7 +184,7 @@ export class RepairCycle {
     // A node without clients has no writes in flight to wait for.
     const pressed = isPressing ? AbortSignal.abort() : this.#request.signal;
     const hurry = background?.isYielding ? undefined : pressed;
-    const options = { signal: tasks.signal, bytesPerSecond: PACE.repair.max, hurry };
+    const options = { signal: tasks.signal, bytesPerSecond: PACE.repair.max, hurry, ...purge };
     const end = await repairs.run(next.group, { without: this.#listLeftToPlan(next), ...options });
     next.doneMs = startMs;
     if (end === 'alone') return false;

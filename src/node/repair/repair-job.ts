@@ -221,7 +221,11 @@ export class RepairJob {
   async #awaitShorterGrace(): Promise<void> {
     const { clock, repairs } = this.#parts;
     const untilMs = clock.monotonicMs() + GRACE_CHANGE_MS + REPAIR_LIMITS.requestMs;
-    while (!this.#isStopped() && repairs.awaitsShorterGrace() && clock.monotonicMs() < untilMs) {
+    while (
+      !this.#isStopped() &&
+      repairs.purges.awaitsShorterGrace() &&
+      clock.monotonicMs() < untilMs
+    ) {
       this.#progress.stepTo('grace');
       await pause(clock, REPAIR_LIMITS.pollMs, this.#abort.signal);
     }
@@ -235,7 +239,7 @@ export class RepairJob {
       left,
       groupWeights(joinedView(metadata), ownId, store.counts),
     );
-    if (this.#parts.repairs.awaitsShorterGrace()) await this.#awaitShorterGrace();
+    if (this.#parts.repairs.purges.awaitsShorterGrace()) await this.#awaitShorterGrace();
     for await (const batch of this.#batchesOf(left)) await this.#repairBatch(batch);
   }
 

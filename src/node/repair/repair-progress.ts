@@ -17,6 +17,8 @@ export interface RepairProgress {
   wholeMs: number;
   /** When a repair was last requested; -1 if never. */
   wantedMs: number;
+  /** When this process last looked whether a purge is due. */
+  purgeCheckedMs: number;
   /** Earliest retry time after a failure. */
   againMs: number;
   /** Consecutive failures. */
@@ -29,7 +31,15 @@ export interface RepairProgress {
 export function freshProgress(key: string, group: RepairGroup, nowMs: number): RepairProgress {
   const fresh = { repairedMs: nowMs, againMs: nowMs, wholeMs: -1, wantedMs: -1, failures: 0 };
   const never = Number.NEGATIVE_INFINITY;
-  return { key, group, ...fresh, doneMs: never, triedMs: never, boots: '' };
+  return {
+    key,
+    group,
+    ...fresh,
+    doneMs: never,
+    triedMs: never,
+    purgeCheckedMs: -Number.MAX_SAFE_INTEGER,
+    boots: '',
+  };
 }
 
 /** Whether a repair was requested that no repair among all owners has served yet. */

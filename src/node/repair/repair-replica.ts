@@ -3,7 +3,7 @@ import { emptyLeaves, xorAt } from '../../core/hash-tree/leaf-hashes.js';
 import { leavesIn, splitRuns, type LeafRun } from '../../core/hash-tree/leaf-runs.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import { isMovingToken } from '../../core/rebalance/owners.js';
-import { forgottenAgeMs } from '../../core/repair/forgotten-age.js';
+import { highestCutOffs, NO_CUT_OFFS, type CutOffs } from '../../core/repair/cut-offs.js';
 import type {
   ClientLoad,
   DroppedCopy,
@@ -41,7 +41,7 @@ import {
 } from '../../store/api/access.js';
 import type { ContextParts } from '../services.js';
 import { LogSource, type LogSourceParts } from './log-source.js';
-import type { PurgeEnd, PurgeRequest, PurgeRuns } from './purge-run.js';
+import type { PurgeRuns } from './purge-run.js';
 import type { RepairStore } from './repair-store.js';
 import type { RepairTimes } from './repair-times.js';
 import { SlotReader } from './slot-reader.js';
@@ -67,11 +67,7 @@ export interface RepairReplicaParts
   readonly store: RepairStore;
   readonly hashTree: Pick<HashTree, 'roots' | 'spans' | 'readLimit' | 'recordsInLargeSlots'>;
   readonly hlc: HlcService;
-  /**
-   * Purges tombstones up to the watermarks, within the time limit of one request.
-   * @throws KvError
-   */
-  readonly purge: PurgeRuns;
+  readonly purges: Pick<PurgeRuns, 'purge'>;
   readonly times: RepairTimes;
   /** Whether this node's metadata is unconfirmed, so that it may not know the slots' owners. */
   readonly abstains?: (() => boolean) | undefined;
@@ -195,7 +191,7 @@ export class RepairReplica {
       case 'settle':
         // Never purge moving slots: a gainer has only part of the data and no watermark.
         if (isMoving) return { kind: 'settled', dropped: 0, until: undefined };
-        return { kind: 'settled', ...(await this.#settle(namespace, body)) };
+        return { kind: 'settled', ...(await this.#parts.purges.purge(namespace, body)) };
       case 'sums':
         return { kind: 'sums', slots: await this.#reader.sums(scope, body) };
       case 'spans':
@@ -242,34 +238,25 @@ export class RepairReplica {
   }
 
   #begin(namespace: number, runs: readonly SlotRun[]): RepairReply {
-    const { boot, store, hasLost, hasHints, abstains } = this.#parts;
+    const { boot, store, hlc, hasLost, hasHints, abstains } = this.#parts;
     // A repair among the owners of an old epoch would count as a recovery of the slots.
     if (abstains?.() === true)
       throw new KvError('KV_NOT_READY', "this node's metadata has not been confirmed yet");
+    const expired = runs
+      .flatMap((run) => store.watermarks.expiredWithin(namespace, run))
+      .filter(({ value }) => value > 0);
     return {
       kind: 'begun',
       boot,
       watermarks: runs.flatMap((run) => store.watermarks.within(namespace, run)),
+      expired: expired.length === 0 ? undefined : expired,
+      isClockUnconfirmed: hlc.isCompared() ? undefined : true,
       hasLost: hasLost(namespace, runs),
       droppedFrame:
         (store.lossMs() === undefined && store.droppedFrames.touches(namespace, runs)) || undefined,
       hasSpans: true,
       hasHints: hasHints(namespace, runs),
     };
-  }
-
-  /**
-   * Purges only up to the local watermarks. Above them, only the tombstone stops a delayed older
-   * write from being accepted.
-   */
-  async #settle(namespace: number, { watermarks, after }: PurgeRequest): Promise<PurgeEnd> {
-    const { store, purge } = this.#parts;
-    const own = watermarks.flatMap((request) =>
-      store.watermarks
-        .within(namespace, request)
-        .map((run) => ({ ...run, value: Math.min(run.value, request.value) })),
-    );
-    return await purge(namespace, { watermarks: own, after });
   }
 
   /**
@@ -364,9 +351,11 @@ export class RepairReplica {
   ): Promise<void> {
     const { store, hlc, heal } = this.#parts;
     // The driver found the record on a complete replica, so this replica lost it and is not
-    // complete.
+    // complete. A purgeable one may just have been purged by another repair.
     const isLost = ({ dataKey, record }: CheckedRecord): boolean =>
-      record.version.ms <= store.watermarks.ofKey(dataKey) && !isSetRecord(record);
+      record.version.ms <= store.watermarks.ofKey(dataKey) &&
+      !isSetRecord(record) &&
+      !store.watermarks.isPurgeable(dataKey, record);
     if (!restores) await this.#resetWatermarks(records.filter(isLost));
     const outcomes = await store.applyRun(records, options);
     // Old sets are sent to complete replicas too, so only a refusal shows that something was lost.
@@ -407,27 +396,39 @@ export class RepairReplica {
 
   async #complete(
     namespace: number,
-    { runs, watermarkMs, boot, agoMs }: Extract<RepairRequestBody, { readonly kind: 'complete' }>,
+    {
+      runs,
+      watermarkMs,
+      expiredMs = 0,
+      boot,
+      agoMs,
+    }: Extract<RepairRequestBody, { readonly kind: 'complete' }>,
   ): Promise<void> {
     const { store, times, hlc } = this.#parts;
     if (boot !== this.#parts.boot)
       throw new KvError('KV_EPOCH_CHANGED', 'this node restarted during the repair');
-    const heldMs = Math.min(watermarkMs, this.#maxWatermarkMs());
-    if (heldMs > 0) await store.watermarks.raise(namespace, runs, heldMs);
+    const max = this.#maxCutOffs(namespace);
+    const cutOffs = {
+      deletedMs: Math.min(watermarkMs, max.deletedMs),
+      expiredMs: Math.min(expiredMs, max.expiredMs),
+    };
+    if (cutOffs.deletedMs > 0) await store.watermarks.raise(namespace, runs, cutOffs);
     // The driver sends an age, so the stored time depends only on the local clock.
     await times.note(namespace, runs, Math.floor(hlc.ownMs() - agoMs));
     store.droppedFrames.markCompared(namespace, runs);
   }
 
   /**
-   * Returns the highest watermark that the local clock allows, whatever the driver requests.
-   * Returns 0 until the clock is compared with a peer's.
+   * Returns the highest cut-offs that the local clock allows, whatever the driver requests. They are
+   * 0 until the clock is compared with a peer's.
    */
-  #maxWatermarkMs(): number {
+  #maxCutOffs(id: number): CutOffs {
     const { hlc, metadata } = this.#parts;
-    const settings = metadata.current()?.metadata.settings;
-    if (settings === undefined || !hlc.isCompared()) return 0;
-    return Math.floor(hlc.versionMs() - forgottenAgeMs(settings));
+    const state = metadata.current()?.metadata;
+    const namespace = state?.namespaces.find((one) => one.id === id);
+    if (state === undefined || namespace === undefined || !hlc.isCompared()) return NO_CUT_OFFS;
+    const times = { versionMs: hlc.versionMs(), wallMs: hlc.ownMs() };
+    return highestCutOffs(state.settings, namespace, times);
   }
 }
 

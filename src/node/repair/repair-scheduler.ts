@@ -41,13 +41,11 @@ export class RepairScheduler {
     const wanted: RepairProgress[] = [];
     const outdated: RepairProgress[] = [];
     const due: RepairProgress[] = [];
-    // An owner that abstains refuses repairs, and a failed repair would wait long for its retry.
-    const abstains = (nodeId: NodeId): boolean => this.#parts.liveness.abstains?.(nodeId) === true;
-    const isReady = ({ againMs, group }: RepairProgress): boolean =>
-      againMs <= nowMs && !group.owners.some((id) => abstains(id) && this.#isAlive(id));
     for (let from = 0; from < known.length; from += GROUPS_AT_ONCE) {
       if (from > 0) yield;
-      const ready = known.slice(from, from + GROUPS_AT_ONCE).filter(isReady);
+      const ready = known
+        .slice(from, from + GROUPS_AT_ONCE)
+        .filter((one) => this.#isReady(one, nowMs));
       const mine = ready.filter((progress) => this.#isMine(progress));
       wanted.push(...ready.filter((progress) => this.#isWanted(progress)));
       outdated.push(...mine.filter((progress) => this.#isUrgent(progress)));
@@ -63,6 +61,30 @@ export class RepairScheduler {
     const fresh = [wanted, outdated].map((some) => some.filter(({ failures }) => failures === 0));
     const urgent = fresh.find(({ length }) => length > 0) ?? [...wanted, ...outdated];
     return minBy(urgent, ({ triedMs }) => triedMs);
+  }
+
+  /**
+   * Returns the groups that may need a repair to purge, least recently checked first. A purge needs
+   * all owners.
+   */
+  *toCheck(known: readonly RepairProgress[]): Steps<readonly RepairProgress[]> {
+    const everyMs = this.#parts.repairs.purges.checkEveryMs();
+    if (everyMs === undefined) return [];
+    const nowMs = this.#parts.clock.monotonicMs();
+    const found: RepairProgress[] = [];
+    for (const [at, progress] of known.entries()) {
+      if ((at + 1) % GROUPS_AT_ONCE === 0) yield;
+      if (nowMs - progress.purgeCheckedMs < everyMs || !this.#isReady(progress, nowMs)) continue;
+      const isWhole = progress.group.owners.every((nodeId) => this.#isAlive(nodeId));
+      if (isWhole && this.#isMine(progress)) found.push(progress);
+    }
+    return found.sort((a, b) => a.purgeCheckedMs - b.purgeCheckedMs);
+  }
+
+  /** An owner that abstains refuses repairs, and a failed repair would wait long for its retry. */
+  #isReady({ againMs, group }: RepairProgress, nowMs: number): boolean {
+    const abstains = (nodeId: NodeId): boolean => this.#parts.liveness.abstains?.(nodeId) === true;
+    return againMs <= nowMs && !group.owners.some((id) => abstains(id) && this.#isAlive(id));
   }
 
   /** Returns the latest known boot counts of a group's owners. */

@@ -246,10 +246,8 @@ export class SlotReader {
       if (record === undefined && isWholeValue(key, value, value.length))
         copies.push({ dataKey: key, record: value, savedBytes });
       else if (typeof record !== 'object') await this.#onUnreadable(key, record ?? 'corrupt');
-      // Skip tombstones at or below the watermark, so that the result is the same whether or not
-      // they were purged.
-      else if (!record.tombstone || record.version.ms > watermarks.ofKey(key))
-        copies.push({ dataKey: key, record: value });
+      // Skip purgeable records, so that the result is the same whether or not they were purged.
+      else if (!watermarks.isPurgeable(key, record)) copies.push({ dataKey: key, record: value });
     }
     return copies;
   }

@@ -12,7 +12,7 @@ import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { refuseRetired } from '../../core/metadata/member-changes.js';
 import { memberOf } from '../../core/metadata/member-of.js';
-import { forgottenAgeAt } from '../../core/repair/forgotten-age.js';
+import { forgottenAgeAt, graceAgeAt } from '../../core/repair/forgotten-age.js';
 import { tokenOf } from '../../core/ring/token.js';
 import type { SerialRequest } from '../../core/serial/serial-messages.js';
 import { highestOf, type HlcService } from '../../core/version/hlc.js';
@@ -325,13 +325,17 @@ export class Replica implements ReplicaService {
    * clock within the skew limit.
    */
   #supersedeIfTooOld(
-    { record, repair, background }: WriteRequest,
+    { namespace, record, repair, background }: WriteRequest,
     view: ClusterView,
   ): Version | undefined {
     const nowMs = this.#parts.nowMs?.();
     if (repair || background === true || nowMs === undefined) return undefined;
     const { settings } = view.metadata;
-    if (versionOfRecord(record).ms > nowMs - forgottenAgeAt(settings, nowMs)) return undefined;
+    // A repeated write sends its set again, with the version that it had.
+    const ageMs = isSetRecord({ header: record })
+      ? graceAgeAt(settings, nowMs, this.#namespaces?.byId.get(namespace)?.graceMs)
+      : forgottenAgeAt(settings, nowMs);
+    if (versionOfRecord(record).ms > nowMs - ageMs) return undefined;
     return highestOf(Math.floor(nowMs - settings.clockSkewMaxMs));
   }
 

@@ -1,6 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { forgottenAgeAt } from '../../core/repair/forgotten-age.js';
+import { forgottenAgeAt, graceAgeAt } from '../../core/repair/forgotten-age.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { SLOT_COUNT, slotOf, type Token } from '../../core/ring/token.js';
 import { ballotAt } from '../../core/serial/paxos-rules.js';
@@ -40,7 +40,9 @@ export class BallotGate {
   lowest(token: Token): Version {
     const { hlc, settings } = this.#parts;
     const nowMs = hlc.versionMs();
-    const purgeableMs = Math.floor(nowMs - forgottenAgeAt(settings(), nowMs)) + 1;
+    // No watermark rises while an owner's clock is not compared, and its ballots may lag.
+    const ageAt = hlc.isCompared() ? forgottenAgeAt : graceAgeAt;
+    const purgeableMs = Math.floor(nowMs - ageAt(settings(), nowMs)) + 1;
     return ballotAt(Math.max(this.#fencesMs[fenceOf(slotOf(token))]!, purgeableMs));
   }
 

@@ -1,4 +1,5 @@
 import { KvError } from '../../core/errors.js';
+import { isPurgeable } from '../../core/repair/cut-offs.js';
 import { ballotAt, higherOf, isAbove, type QuorumState } from '../../core/serial/paxos-rules.js';
 import type {
   KeyValue,
@@ -76,6 +77,8 @@ export type Effect =
 export interface DraftBasis {
   readonly address: PartitionAddress;
   readonly defaultTtlMs: number | undefined;
+  /** The grace period, if the watermark is ahead of it because expired values are purged early. */
+  readonly keepsDeletesMs?: number | undefined;
   readonly keys: readonly Uint8Array[];
   readonly range?: PartitionRange | undefined;
   readonly states: readonly (PartitionState | undefined)[];
@@ -306,10 +309,18 @@ export class Draft {
     };
   }
 
-  /** Replicas purge at different times, so a tombstone below the watermark counts as purged. */
+  /** Replicas purge at different times, so a tombstone that one may have purged counts as purged. */
   #tombstoneOf(key: Uint8Array): Version | undefined {
-    const version = this.recordOf(key)?.version;
-    return version && version.ms > this.#basis.quorumState.watermarkMs ? version : undefined;
+    const record = this.recordOf(key);
+    if (record === undefined) return undefined;
+    const { quorumState, nowMs, keepsDeletesMs } = this.#basis;
+    const { watermarkMs } = quorumState;
+    const purged =
+      keepsDeletesMs === undefined
+        ? { deletedMs: watermarkMs, expiredMs: 0 }
+        : { deletedMs: Math.min(watermarkMs, nowMs - keepsDeletesMs), expiredMs: watermarkMs };
+    const { version, expiresAtMs } = record;
+    return isPurgeable({ version, expiresAtMs, tombstone: true }, purged) ? undefined : version;
   }
 
   #write(write: Write, issued: Version): Effect {

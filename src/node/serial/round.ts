@@ -3,6 +3,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { DataReply } from '../../core/messages.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { isDeclaredDead } from '../../core/rebalance/forgotten.js';
+import { graceOf } from '../../core/repair/cut-offs.js';
 import {
   proposalBytes,
   type OpenProposal,
@@ -246,12 +247,17 @@ export class Round implements BallotVoters {
   #basisOf(keys: readonly Uint8Array[], range: PartitionRange | undefined): DraftBasis {
     const states = statesOf(this.poll);
     const quorumState = quorumStateOf(states, this.voters.isQuorum);
-    const { hlc, expiry } = this.context;
+    const { hlc, expiry, metadata } = this.context;
+    const settings = metadata.current()?.metadata.settings;
     if (quorumState.version !== undefined) hlc.observe(quorumState.version);
     this.#states = states;
     return {
       address: this.#task.address,
       defaultTtlMs: this.voters.namespace.defaultTtlMs,
+      keepsDeletesMs:
+        settings?.earlyPurgeSinceMs === undefined
+          ? undefined
+          : graceOf(settings, this.voters.namespace),
       keys,
       range,
       states,

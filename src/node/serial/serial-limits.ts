@@ -46,7 +46,9 @@ export const SERIAL_LIMITS = {
   pageBytes: 256 * 1024,
   /** The most pages in one step of the receipt sweep. Their removals fit the background queue. */
   sweepPages: 16,
-  /** The longest pause between sweeps of receipts, and of heads. A shorter grace period caps both. */
+  /** The longest pause between sweeps of receipts. A shorter grace period caps it. */
   receiptSweepMs: 5 * 60_000,
-  headSweepMs: 6 * 3_600_000,
+  /** The longest time between sweeps of heads, and between checks whether one is due. */
+  headSweepMs: 3 * 3_600_000,
+  headPollMs: 20_000,
 } as const;

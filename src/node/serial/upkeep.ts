@@ -36,6 +36,7 @@ export class Upkeep {
   readonly #parts: UpkeepParts;
   readonly #headPace: UpkeepPacer;
   #isStarted = false;
+  #headsSweptMs = 0;
 
   constructor(parts: UpkeepParts) {
     this.#parts = parts;
@@ -46,10 +47,11 @@ export class Upkeep {
   start(): void {
     if (this.#isStarted) return;
     this.#isStarted = true;
-    const { openPollMs, receiptSweepMs, headSweepMs } = SERIAL_LIMITS;
+    this.#headsSweptMs = this.#parts.clock.monotonicMs();
+    const { openPollMs, receiptSweepMs, headPollMs } = SERIAL_LIMITS;
     this.#repeat('open proposals', openPollMs, () => this.#finishAbandoned());
     this.#repeat('receipt sweep', receiptSweepMs, () => this.#sweepReceipts());
-    this.#repeat('head sweep', headSweepMs, () => this.#sweepHeads());
+    this.#repeat('head sweep', headPollMs, () => this.#sweepHeadsIfDue());
   }
 
   #repeat(name: string, everyMs: number, work: () => Promise<unknown>): void {
@@ -88,6 +90,17 @@ export class Upkeep {
       step: (entries) => sweep.step(entries, (address, key) => this.#removeUnowned(address, key)),
     });
     if (isComplete) this.#parts.filter.complete();
+  }
+
+  /** Heads go with the watermark, so their sweep comes as often as that rises. */
+  async #sweepHeadsIfDue(): Promise<void> {
+    const { clock, settings } = this.#parts;
+    const { graceMs, hintWindowMs, earlyPurgeSinceMs } = settings();
+    const risesMs = earlyPurgeSinceMs === undefined ? graceMs : hintWindowMs;
+    const everyMs = Math.min(SERIAL_LIMITS.headSweepMs, risesMs / 2);
+    const nowMs = clock.monotonicMs();
+    if (nowMs - this.#headsSweptMs < everyMs) return;
+    if (await this.#sweepHeads()) this.#headsSweptMs = nowMs;
   }
 
   #sweepHeads(): Promise<boolean> {

@@ -2,7 +2,7 @@ import { leavesIn } from '../../core/hash-tree/leaf-runs.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { userNamespaces } from '../../core/metadata/restart-lease.js';
-import { forgottenAgeMs } from '../../core/repair/forgotten-age.js';
+import { expiredTwin, graceOf, purgeAges } from '../../core/repair/cut-offs.js';
 import { SLOT_SIZE } from '../../core/ring/token.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
 import type {
@@ -13,7 +13,7 @@ import type {
 import type { TombstoneUsage } from '../../core/views/usage-views.js';
 import { PACE } from '../../pacing/pace-limits.js';
 import { Pacer } from '../../pacing/pacer.js';
-import { countTombstones, type Store } from '../../store/api/access.js';
+import { countTombstones, type Store, type TombstoneCount } from '../../store/api/access.js';
 import { repairGroups, type RepairGroup } from '../repair/repair-groups.js';
 import { tombstoneUsage } from '../reports/usage-view.js';
 import type { ContextParts } from '../services.js';
@@ -60,11 +60,17 @@ async function ofNamespace(
   namespace: Namespace,
 ): Promise<NamespaceTombstones> {
   const groups = repairGroups(view, namespace, { owner: parts.ownId });
-  const counted = await count(parts, namespace.id);
+  const [deletes, expired] = await Promise.all([
+    search(parts, namespace.id),
+    search(parts, expiredTwin(namespace.id)),
+  ]);
   const { settings } = view.metadata;
-  const { oldestMs = Infinity } = counted;
+  const ages = purgeAges(settings, namespace);
+  const nowMs = parts.clock.wallMs() - settings.clockSkewMaxMs;
+  const isOlder = ({ oldest }: TombstoneCount, ageMs: number): boolean =>
+    oldest !== undefined && nowMs - oldest.ms > ageMs;
   const isDue =
-    parts.clock.wallMs() - oldestMs > forgottenAgeMs(settings) + settings.clockSkewMaxMs;
+    isOlder(deletes, ages.deletedMs) || isOlder(expired, ages.expiredMs ?? ages.deletedMs);
   const ranges = groups.map((group) => heldRange(parts, group, isDue));
   ranges.sort((a, b) => a.floorMs - b.floorMs);
   const runs = groups.flatMap((group) => group.runs);
@@ -72,7 +78,9 @@ async function ofNamespace(
   const atZero = held.filter(({ value }) => value === 0);
   return {
     namespace: namespace.name,
-    ...counted,
+    ...totalsOf([deletes, expired], parts.store.tombstones.of(namespace.id)),
+    graceMs: graceOf(settings, namespace),
+    expiredAgeMs: ages.expiredMs,
     slots: leavesIn(runs),
     slotsAtZero: leavesIn(atZero),
     floorMs: ranges[0]?.floorMs ?? 0,
@@ -80,13 +88,11 @@ async function ofNamespace(
   };
 }
 
-/** The counters give the numbers. The index gives the oldest, and the count until they are ready. */
-async function count(
+/** Reads a part of the tombstone index for a short time. */
+async function search(
   { clock, background, store }: TombstonesViewParts,
   namespace: number,
-): Promise<
-  Pick<NamespaceTombstones, 'tombstones' | 'isCounted' | 'oldestMs' | keyof TombstoneUsage>
-> {
+): Promise<TombstoneCount> {
   const abort = new AbortController();
   const timer = clock.after(STORE_LIMITS.tombstoneCountMs, () => {
     abort.abort();
@@ -98,23 +104,31 @@ async function count(
     abort.signal,
   );
   timer.cancel();
-  const tally = store.tombstones.of(namespace);
+  return counted;
+}
+
+/** The counters give the numbers. The index gives the oldest, and the count until they are ready. */
+function totalsOf(
+  found: readonly TombstoneCount[],
+  tally: ReturnType<Store['tombstones']['of']>,
+): Pick<NamespaceTombstones, 'tombstones' | 'isCounted' | 'oldestMs' | keyof TombstoneUsage> {
+  const oldest = found.flatMap((one) => one.oldest?.ms ?? []);
   return {
-    tombstones: tally?.keys ?? counted.count,
+    tombstones: tally?.keys ?? found.reduce((sum, { count }) => sum + count, 0),
     ...(tally && tombstoneUsage(tally)),
-    isCounted: tally !== undefined || counted.isWhole,
-    oldestMs: counted.oldest?.ms,
+    isCounted: tally !== undefined || found.every(({ isWhole }) => isWhole),
+    oldestMs: oldest.length === 0 ? undefined : Math.min(...oldest),
   };
 }
 
-/** @param isDue whether the grace period of some tombstone has passed, so that only a repair is missing */
+/** @param isDue whether some tombstone is old enough to be purged, so that only a repair is missing */
 function heldRange(parts: TombstonesViewParts, group: RepairGroup, isDue: boolean): HeldRange {
   const { store, ownId, liveness, nameOf } = parts;
   const { namespace, owners, runs } = group;
   const first = runs[0];
   const last = runs.at(-1);
-  const values = runs.flatMap((run) => store.watermarks.within(namespace, run));
-  const watermarkMs = Math.min(...values.map(({ value }) => value));
+  const values = runs.flatMap((run) => store.watermarks.cutOffsWithin(namespace, run));
+  const watermarkMs = Math.min(...values.map((one) => Math.max(one.deletedMs, one.expiredMs)));
   const away = owners.filter((id) => id !== ownId && liveness.stateOf(id) !== 'up');
   const repairedAtMs = parts.repairedAtMs(group);
   return {

@@ -80,6 +80,7 @@ export async function openNode(given: NodeOptions): Promise<OpenedNode> {
       readiness,
       refuses: reserve.refuse.bind(reserve),
       options: { ...storageOptionsOf(options, late), reserveBytes },
+      purgesEarly: () => late.settings().earlyPurgeSinceMs !== undefined,
       cacheBytes: options.cacheBytes,
       treeCacheBytes: options.treeCacheBytes,
       isExpected: directory.plan.kind === 'member',

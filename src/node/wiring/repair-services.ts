@@ -4,7 +4,7 @@ import { UpkeepPacer } from '../../pacing/upkeep-pacer.js';
 import { DirtySlotRepair } from '../repair/dirty-slot-repair.js';
 import { GroupRepairs } from '../repair/group-repair.js';
 import { HintWait } from '../repair/hint-wait.js';
-import { purgeOf } from '../repair/purge-run.js';
+import { PurgeRuns } from '../repair/purge-run.js';
 import type { Recovery } from '../repair/recovery.js';
 import { RepairCycle } from '../repair/repair-cycle.js';
 import { RepairJobStore } from '../repair/repair-job-store.js';
@@ -53,6 +53,7 @@ export function wireRepair(
   const limit = hashTree.readLimit;
   const added = (): number => store.added.counts.tombstones;
   const purgePace = new UpkeepPacer(node, { added, ...PACE.purge });
+  const mixedUpToMs = (): number => late.settings().earlyPurgeSinceMs ?? 0;
   const hintWait = new HintWait({
     ...node,
     hintTraffic: {
@@ -71,16 +72,18 @@ export function wireRepair(
     scans,
     boot: opened.directory.boot.boot,
     logOrder: opened.options.logOrder,
-    purge: purgeOf({ ...node, store, limit, pace: purgePace }, node.tasks.signal),
+    purges: new PurgeRuns(
+      { ...node, store, limit, pace: purgePace, mixedUpToMs },
+      node.tasks.signal,
+    ),
     hasHints: (namespace, runs) => hintWait.hasHints(namespace, runs),
     abstains: () => node.liveness.abstains?.(node.ownId) === true,
     hasLost: (namespace, runs) => recovery.hasLost(namespace, runs),
     requestRepair: (namespace, runs, sinceMs) =>
       late.services.repair.cycle.requestRepair(namespace, runs, sinceMs),
   });
-  const { watermarks } = store;
   const { handover } = serial;
-  const repairs = new GroupRepairs({ ...node, hlc, replica, watermarks, handover });
+  const repairs = new GroupRepairs({ ...node, hlc, replica, store, handover });
   const counters = repairMetrics(node.metrics, {
     report: () => late.services.repair.cycle.report(),
     slowest: () => repairs.pace.slowest(),

@@ -49,7 +49,11 @@ export function repairRequestBody(body: RepairRequestBody): NonNullable<RequestM
     case 'settle':
       return {
         $case: 'settle',
-        value: { floors: body.watermarks.map(watermarkMessage), after: body.after },
+        value: {
+          floors: body.watermarks.map(watermarkMessage),
+          after: body.after,
+          onlyExpired: body.onlyExpired,
+        },
       };
     case 'hashes':
       return { $case: 'hashes', value: { ...body, sumSeed: undefined } };
@@ -94,8 +98,8 @@ export function repairRequestBody(body: RepairRequestBody): NonNullable<RequestM
       };
     }
     case 'complete': {
-      const { runs, watermarkMs, boot, agoMs } = body;
-      return { $case: 'complete', value: { runs, floorMs: watermarkMs, boot, agoMs } };
+      const { runs, watermarkMs, expiredMs, boot, agoMs } = body;
+      return { $case: 'complete', value: { runs, floorMs: watermarkMs, expiredMs, boot, agoMs } };
     }
     case 'mend':
       return {
@@ -120,6 +124,7 @@ export function repairBodyOf(body: RequestMessage['body']): RepairRequestBody {
       return {
         kind: 'settle',
         watermarks: body.value.floors.map(watermarkOf),
+        onlyExpired: body.value.onlyExpired,
         after: body.value.after,
       };
     case 'hashes': {
@@ -146,8 +151,8 @@ export function repairBodyOf(body: RequestMessage['body']): RepairRequestBody {
     case 'apply':
       return applyOf(body.value);
     case 'complete': {
-      const { runs, floorMs, boot, agoMs } = body.value;
-      return { kind: 'complete', runs: runs.map(runOf), watermarkMs: floorMs, boot, agoMs };
+      const { runs, floorMs, ...rest } = body.value;
+      return { kind: 'complete', runs: runs.map(runOf), watermarkMs: floorMs, ...rest };
     }
     case 'mend':
       return { kind: 'mend', runs: body.value.runs.map(runOf), since: sinceOf(body.value) };
@@ -197,7 +202,11 @@ export function repairReplyBody(reply: RepairReply): NonNullable<ResponseMessage
     case 'begun':
       return {
         $case: 'begun',
-        value: { ...reply, floors: reply.watermarks.map(watermarkMessage) },
+        value: {
+          ...reply,
+          floors: reply.watermarks.map(watermarkMessage),
+          expired: (reply.expired ?? []).map(watermarkMessage),
+        },
       };
     case 'settled':
       return { $case: 'settled', value: reply };
@@ -245,8 +254,9 @@ export function repairReplyBody(reply: RepairReply): NonNullable<ResponseMessage
 export function repairReplyOf(body: ResponseMessage['body']): RepairReply {
   switch (body?.$case) {
     case 'begun': {
-      const { floors, ...rest } = body.value;
-      return { kind: 'begun', watermarks: floors.map(watermarkOf), ...rest };
+      const { floors, expired: set, ...rest } = body.value;
+      const expired = set.length === 0 ? undefined : set.map(watermarkOf);
+      return { kind: 'begun', watermarks: floors.map(watermarkOf), expired, ...rest };
     }
     case 'settled':
       return { kind: 'settled', dropped: body.value.dropped, until: body.value.until };

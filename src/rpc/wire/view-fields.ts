@@ -171,6 +171,7 @@ type SentOtherwise =
   | 'meta.promised.accepted'
   | `replica().${'apply.copies.savedBytes' | 'apply.drops.digest' | 'complete.watermarkMs'}`
   | `replica().${'mend.since' | 'settle.watermarks' | 'sums'}`
+  | 'replica.begun.expired.value'
   | `replica.${'begun.watermarks' | 'fetched.records' | 'hashes' | 'sums'}`
   | `replica.${'listed.copies.digest' | 'listed.watermarkMs' | 'scanned.copies.savedBytes'}`;
 

@@ -123,11 +123,11 @@ const DESCRIBERS: ReadonlyMap<string, Describer> = new Map([
       ...OPTION_NAMES.map((name) => namespaceOption(name, change)),
     ),
   ),
-  describer(AdminService.settings, 'cluster', ({ values, dryRun }) =>
-    dryRun
-      ? undefined
-      : auditedAction('settings', ...SETTING_NAMES.map((name) => option(name, values[name]))),
-  ),
+  describer(AdminService.settings, 'cluster', ({ values, dryRun, finishesUpgrade }) => {
+    if (finishesUpgrade === true) return auditedAction('finish-upgrade');
+    if (dryRun) return undefined;
+    return auditedAction('settings', ...SETTING_NAMES.map((name) => option(name, values[name])));
+  }),
   describer(AdminService.drain, 'node', ({ drained }) =>
     auditedAction(drained ? 'drain' : 'resume'),
   ),

@@ -15,19 +15,22 @@ export function standIns(key: KeyHistory): ReadonlyMap<CompletedRead, HistoryVer
   if (reads.length === 0) return found;
   const begun = new Sweep(key.writes.filter(mayGo), (write) => write.operation.startAt);
   const expiring = new Heap<AttemptedWrite>((a, b) => expiresFromMs(a) - expiresFromMs(b));
-  const ageing = new Heap<AttemptedWrite>((a, b) => stampMs(a) - stampMs(b));
+  const deletes = new Heap<AttemptedWrite>((a, b) => stampMs(a) - stampMs(b));
+  const expired = new Heap<AttemptedWrite>((a, b) => stampMs(a) - stampMs(b));
   let highest: HistoryVersion | undefined;
+  const forget = (write: AttemptedWrite): void => {
+    highest = higher(highest, highestOf(write));
+  };
   for (const read of [...reads].sort((a, b) => a.end.at - b.end.at)) {
-    const { at, highestWallMs, forgottenMs } = read.end;
+    const { at, highestWallMs, forgottenMs, expiredForgottenMs = forgottenMs } = read.end;
     begun.below(at, (write) => {
       expiring.push(write);
     });
     popUpTo(expiring, { max: highestWallMs, of: expiresFromMs }, (write) => {
-      ageing.push(write);
+      (write.operation.kind === 'delete' ? deletes : expired).push(write);
     });
-    popUpTo(ageing, { max: forgottenMs, of: stampMs }, (write) => {
-      highest = higher(highest, highestOf(write));
-    });
+    popUpTo(deletes, { max: forgottenMs, of: stampMs }, forget);
+    popUpTo(expired, { max: expiredForgottenMs, of: stampMs }, forget);
     if (!read.result.found) found.set(read, highest);
   }
   return found;

@@ -1,7 +1,10 @@
+import { endedMs } from '../../core/repair/cut-offs.js';
 import { DATA_KEYS } from '../../core/version/data-key.js';
 import { decodeRecord, type DecodedRecord } from '../../core/version/record-codec.js';
 import { equalBytes, toHex } from '../../stdx/bytes.js';
 import {
+  expiredKey,
+  isExpiredValue,
   expiryKey,
   readTombstoneKey,
   SHARD_FOLDER,
@@ -52,7 +55,13 @@ function firstWrong(disk: MemoryDisk): string | undefined {
     const expiresAtMs = valueExpiresAtMs(copy);
     if (expiresAtMs !== undefined && !has(disk, expiryKey({ expiresAtMs, dataKey })))
       return `has no expiry index entry for ${toHex(dataKey)}`;
-    if (copy.tombstone && !has(disk, tombstoneKey(dataKey), stampValue(copy.version)))
+    const isListedApart = has(
+      disk,
+      expiredKey(dataKey),
+      stampValue({ ms: endedMs(copy), logical: 0 }),
+    );
+    const isListed = has(disk, tombstoneKey(dataKey), stampValue(copy.version));
+    if (copy.tombstone && !isListed && !(isExpiredValue(copy) && isListedApart))
       return `has no tombstone index entry for ${toHex(dataKey)}`;
   }
   for (const key of disk.keys(SHARD_FOLDER, TOMBSTONES)) {

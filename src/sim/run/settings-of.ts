@@ -22,6 +22,15 @@ export function settingsOf(random: Random, graceMs: number | undefined): Cluster
   return { ...DEFAULT_SETTINGS, graceMs: chosenMs, hintWindowMs: windowMs };
 }
 
+/** Short enough to purge expired values several times in a run, whatever the grace period. */
+const CHURN_WINDOW_MS = 12_000;
+
+/** Turns the early purge on, as in a new cluster. */
+export function withEarlyPurge(settings: ClusterSettings): ClusterSettings {
+  const hintWindowMs = Math.min(settings.hintWindowMs, CHURN_WINDOW_MS);
+  return { ...settings, hintWindowMs, earlyPurgeSinceMs: 0 };
+}
+
 /** No record cache, one that evicts constantly, and one that holds every key. */
 const CACHE_BYTES = [0, 32 * 1024, 1024 * 1024] as const;
 

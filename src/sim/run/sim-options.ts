@@ -35,6 +35,8 @@ export interface SimOptions {
   readonly compression?: boolean | undefined;
   /** Whether the grace period and the hint window change. `graceMs` must be at most a minute. */
   readonly settings?: boolean | undefined;
+  /** Whether expired values are purged early, and one more client writes ever new keys. */
+  readonly churn?: boolean | undefined;
   /** Whether the change feed is on, and consumers build copies from it. */
   readonly feed?: boolean | undefined;
   /** Three of every four clients use this many routers, which have faults of their own. */

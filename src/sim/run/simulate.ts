@@ -1,4 +1,7 @@
 import { KvError } from '../../core/errors.js';
+import { forgottenAgeMs } from '../../core/repair/forgotten-age.js';
+import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
+import { type ClusterSettings } from '../../core/settings.js';
 import type { Random } from '../../env/random.js';
 import { checkHistory } from '../check/check-history.js';
 import { replicationOf, withLinks } from '../data-centres/layout.js';
@@ -28,6 +31,7 @@ import { KeySpace, pick } from '../workload/key-space.js';
 import { HistoryRecorder } from '../workload/recorder.js';
 import { SimClient } from '../workload/sim-client.js';
 import { Buggifier } from './buggifier.js';
+import { Churn } from './churn.js';
 import { checkConvergence } from './convergence.js';
 import { describeError } from './describe-error.js';
 import { DirectWatch } from './direct-watch.js';
@@ -47,7 +51,7 @@ import { Operator } from './operator.js';
 import type { SimReport } from './report.js';
 import { RingOperator } from './ring-operator.js';
 import { EndedByGuard, RunGuard } from './run-guard.js';
-import { cacheBytesOf, settingsOf } from './settings-of.js';
+import { cacheBytesOf, settingsOf, withEarlyPurge } from './settings-of.js';
 import type { SimHost, SimOptions } from './sim-options.js';
 import { checkStuckClocks } from './stuck-clocks.js';
 import { Supervisor } from './supervisor.js';
@@ -138,7 +142,7 @@ class Simulation {
     this.#world = { cluster, supervisor, clocks, clients: processes, timeline: this.#timeline };
     const names = Array.from({ length: clients }, (_, i) => `c${i + 1}`);
     this.#keys = new KeySpace({ clients: names, registersEach: 3, hot: 4, mixed: 40 });
-    this.#recorder = new HistoryRecorder(this.#scheduler, clocks, cluster.settings.graceMs);
+    this.#recorder = new HistoryRecorder(this.#scheduler, clocks, cluster.settings);
     this.#views = new ViewReader({
       world: this.#world,
       findings: this.#findings,
@@ -164,7 +168,7 @@ class Simulation {
     });
     this.#monitor = new Monitor(this.#world, this.#findings, this.#clients);
     this.#operator = new Operator(cluster, chanceOf(seed, 'operator'));
-    this.#schedule = scheduleOf(options, cluster.settings.graceMs);
+    this.#schedule = scheduleOf(options, cluster.settings);
     this.#ring = new RingOperator(this.#world, chanceOf(seed, 'ring'), {
       findings: this.#findings,
       nodes: options.nodes,
@@ -222,11 +226,13 @@ class Simulation {
     if (this.#options.faults !== 'none') this.#routers?.startFaults();
     const bursts = this.#options.hotKeys === true ? this.#startBursts() : undefined;
     const healing = this.#options.heal === true ? this.#startHealing() : undefined;
+    const churn = this.#options.churn === true ? this.#startChurn() : undefined;
     if (compression) switchCompression(this.#cluster, chanceOf(seed, 'codec'), minutes * MINUTE_MS);
     if (this.#options.settings === true)
       switchSettings(this.#cluster, chanceOf(seed, 'switches'), minutes * MINUTE_MS);
     await this.#work(minutes * MINUTE_MS);
     bursts?.stop();
+    churn?.stop();
     this.#routers?.stop();
     this.#operator.stop();
     this.#ring.stop();
@@ -239,11 +245,14 @@ class Simulation {
     await healing?.finish();
     await this.#ring.finish();
     const auditor = this.#addClient('auditor');
+    const modeAuditor = this.#modeClients[this.#modeClients.length - 1]!;
     const keys = this.#mode === undefined ? this.#keys.all().map(({ name }) => name) : [];
+    await churn?.finalCheck();
+    keys.push(...(churn?.keys() ?? []));
     await checkConvergence(this.#world, auditor, { keys, findings: this.#findings });
     await checkStuckClocks(this.#world, this.#findings);
-    if (this.#mode !== undefined) await this.#mode.audit(this.#modeClients[this.#options.clients]!);
-    await this.#feed?.finalCheck(this.#modeClients[this.#options.clients]!.client);
+    if (this.#mode !== undefined) await this.#mode.audit(modeAuditor);
+    await this.#feed?.finalCheck(modeAuditor.client);
     if (this.#options.ringChanges === true) await checkLeftovers(this.#world, this.#findings);
     await this.#hints.finalCheck();
     await checkIdle(this.#world, this.#findings);
@@ -273,6 +282,18 @@ class Simulation {
       namespace: this.#options.mode ?? 'default',
     });
     await this.#feed.start();
+  }
+
+  #startChurn(): Churn {
+    const { seed, clients, faults } = this.#options;
+    const churn = new Churn({
+      world: this.#world,
+      findings: this.#findings,
+      random: chanceOf(seed, 'churn'),
+      client: this.#addClient(`c${clients + 1}`),
+    });
+    churn.start(faults === 'none');
+    return churn;
   }
 
   #startHealing(): HealDrill {
@@ -468,6 +489,10 @@ function clusterOf(scheduler: Scheduler, options: SimOptions): SimCluster {
     ...logOrderOf(seed),
   };
   cluster.settings = settingsOf(chanceOf(seed, 'settings'), graceMs);
+  if (options.churn === true) cluster.settings = withEarlyPurge(cluster.settings);
+  // Without faults, the purge must not rely on the simulator's short repair cycle.
+  if (options.churn === true && options.faults === 'none')
+    cluster.startOptions = { ...cluster.startOptions, repairCycleMs: REPAIR_LIMITS.cycleMs };
   cluster.network.options = networkOf(chanceOf(seed, 'network'));
   // The cost doubles the simulator's events, so only some seeds have it.
   if (seed % 4 === 0) cluster.cpu = { eventMs: 0.1, bytesPerMs: 100_000 };
@@ -486,9 +511,11 @@ function clusterOf(scheduler: Scheduler, options: SimOptions): SimCluster {
 
 function scheduleOf(
   { seed, nodes, dcs, clients, minutes, faults }: SimOptions,
-  graceMs: number,
+  settings: ClusterSettings,
 ): readonly ScheduledFault[] {
   if (typeof faults !== 'string') return faults;
+  // Some faults outlast the earliest purge.
+  const graceMs = Math.min(settings.graceMs, forgottenAgeMs(settings));
   const random = chanceOf(seed, 'schedule');
   const durationMs = minutes * MINUTE_MS;
   return randomSchedule({ random, intensity: faults, nodes, dcs, clients, durationMs, graceMs });

@@ -1,3 +1,4 @@
+import { expiredTwin } from '../../core/repair/cut-offs.js';
 import { SlotMap } from '../../core/repair/slot-map.js';
 import { slotOf } from '../../core/ring/token.js';
 import { decodeDataKey } from '../../core/version/data-key.js';
@@ -23,6 +24,10 @@ export function watermarksIn(key: Uint8Array, value: Uint8Array | undefined): Sl
  */
 export function watermarkOnDisk(disk: MemoryDisk, dataKey: Uint8Array): number {
   const { namespace, token } = decodeDataKey(dataKey);
-  const key = watermarkKey(namespace);
-  return watermarksIn(key, disk.valueOf(SHARD_FOLDER, key)).at(slotOf(token));
+  const cutOffOf = (key: Uint8Array): number =>
+    watermarksIn(key, disk.valueOf(SHARD_FOLDER, key)).at(slotOf(token));
+  return Math.max(
+    cutOffOf(watermarkKey(namespace)),
+    cutOffOf(watermarkKey(expiredTwin(namespace))),
+  );
 }

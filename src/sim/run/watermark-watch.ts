@@ -1,3 +1,4 @@
+import { endedMs, withoutTwin } from '../../core/repair/cut-offs.js';
 import { DATA_KEYS, decodeDataKey } from '../../core/version/data-key.js';
 import { decodeRecord } from '../../core/version/record-codec.js';
 import type { StoredRecord } from '../../core/version/record.js';
@@ -5,7 +6,12 @@ import { compareVersions, formatVersion } from '../../core/version/version.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { BatchOperation, RecordStorage } from '../../env/storage.js';
 import { utf8Decode } from '../../stdx/bytes.js';
-import { SHARD_FOLDER, WATERMARKS } from '../../store/api/format.js';
+import {
+  isExpiredValue,
+  namespaceOfKey,
+  SHARD_FOLDER,
+  WATERMARKS,
+} from '../../store/api/format.js';
 import type { MemoryDisk } from '../memory-disk.js';
 import { ownersOfData } from '../newest-view.js';
 import type { NodeRun } from '../node-run.js';
@@ -40,7 +46,8 @@ export interface Forgotten {
 
 /**
  * Checks disk writes against the purge watermark rules (`floor-broken`).
- * - A watermark trails the current time by at least the grace period.
+ * - A watermark trails the current time by at least the grace period, or the hint window if only
+ *   expired values go by it. So does a record that its complete owner purges.
  * - A removed record is at or below some owner's watermark.
  * - When a tombstone is purged, no owner has an older record for its key.
  * - A node accepts no record at or below its own watermark.
@@ -89,15 +96,32 @@ export class WatermarkWatch {
   }
 
   #checkWatermarks({ name, disk }: SimMachine, key: Uint8Array, value: Uint8Array): void {
-    const { clocks, cluster } = this.#parts.world;
     const before = watermarksIn(key, disk.valueOf(SHARD_FOLDER, key));
     const runs = watermarksIn(key, value).runs();
     if (runs.some((run) => run.value > before.lowest(run))) this.#counts.rises += 1;
-    const maxMs = clocks.highest().wallMs - cluster.settings.graceMs;
+    const id = namespaceOfKey(key);
+    const maxMs = this.#purgeableMs(id !== withoutTwin(id));
     const high = runs.find((run) => run.value > maxMs);
     if (high === undefined) return;
     const aboveMs = Math.round(high.value - maxMs);
-    this.#report(`${name} raises a watermark ${aboveMs} ms into the grace period`);
+    this.#report(`${name} raises a watermark ${aboveMs} ms too high`);
+  }
+
+  /** The latest time at which a purged delete can have been written, or a purged value have expired. */
+  #purgeableMs(isExpiry: boolean): number {
+    const { clocks, cluster } = this.#parts.world;
+    const { graceMs, hintWindowMs, earlyPurgeSinceMs } = cluster.settings;
+    const isEarly = isExpiry && earlyPurgeSinceMs !== undefined;
+    return clocks.highest().wallMs - (isEarly ? hintWindowMs : graceMs);
+  }
+
+  /** An owner that is not complete may also drop a tombstone whose successor the others have purged. */
+  #isTooYoung({ disk }: SimMachine, key: Uint8Array, held: StoredRecord): boolean {
+    if (held.version.ms > watermarkOnDisk(disk, key)) return false;
+    const { earlyPurgeSinceMs } = this.#parts.world.cluster.settings;
+    if (earlyPurgeSinceMs === undefined || !isExpiredValue(held))
+      return held.version.ms > this.#purgeableMs(false);
+    return endedMs(held) > this.#purgeableMs(true);
   }
 
   #checkRemoval(machine: SimMachine, key: Uint8Array, held: StoredRecord | undefined): void {
@@ -115,6 +139,8 @@ export class WatermarkWatch {
     if (held.version.ms > watermarkMs)
       this.#report(`${machine.name} removes ${what}, above every watermark`, key);
     if (!held.tombstone) return;
+    if (this.#isTooYoung(machine, key, held))
+      this.#report(`${machine.name} purges ${what} too early`, key);
     this.#parts.purged(machine.name, decodeDataKey(key).key);
     for (const { name, disk } of others) {
       const copy = copyOf(disk, key);

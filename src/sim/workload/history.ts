@@ -48,6 +48,8 @@ export interface HistoryEnd {
   readonly highestWallMs: number;
   /** Only tombstones and expired values up to this timestamp may have been purged. */
   readonly forgottenMs: number;
+  /** Takes its place for expired values, if they are purged early. */
+  readonly expiredForgottenMs?: number | undefined;
   readonly result: HistoryResult;
 }
 
@@ -138,4 +140,5 @@ export type RuleName =
   | 'impostor-voted'
   | 'grid-differs'
   | 'index-differs'
+  | 'tombstones-pile-up'
   | 'floor-broken';

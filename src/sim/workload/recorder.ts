@@ -1,3 +1,4 @@
+import { type ClusterSettings } from '../../core/settings.js';
 import type { Scheduler } from '../scheduler.js';
 import type { ClockWatch } from './clock-watch.js';
 import type { HistoryEnd, HistoryOperation, HistoryResult, HistoryVersion } from './history.js';
@@ -24,13 +25,13 @@ export class HistoryRecorder {
   readonly #operations: OpenOperation[] = [];
   readonly #scheduler: Scheduler;
   readonly #clocks: ClockWatch;
-  readonly #graceMs: number;
+  readonly #settings: ClusterSettings;
   #at = 0;
 
-  constructor(scheduler: Scheduler, clocks: ClockWatch, graceMs: number) {
+  constructor(scheduler: Scheduler, clocks: ClockWatch, settings: ClusterSettings) {
     this.#scheduler = scheduler;
     this.#clocks = clocks;
-    this.#graceMs = graceMs;
+    this.#settings = settings;
   }
 
   /** The operations so far, in start order. */
@@ -56,12 +57,14 @@ export class HistoryRecorder {
 
   end(operation: OpenOperation, result: HistoryResult): void {
     const { expiryMs, wallMs } = this.#clocks.highest();
+    const { graceMs, hintWindowMs, earlyPurgeSinceMs } = this.#settings;
     operation.lowestWallMs = Math.min(operation.lowestWallMs, this.#clocks.lowestMs());
     operation.end = {
       at: this.#at++,
       ms: this.#scheduler.nowMs(),
       highestWallMs: expiryMs,
-      forgottenMs: wallMs - this.#graceMs,
+      forgottenMs: wallMs - graceMs,
+      expiredForgottenMs: earlyPurgeSinceMs === undefined ? undefined : wallMs - hintWindowMs,
       result,
     };
     const { trace } = this.#scheduler;

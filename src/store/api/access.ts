@@ -49,5 +49,5 @@ export { DotAssignment, MERGE_ADVICE, SIBLING_LIMITS } from '../siblings/set-cha
 export type { ShardSiblings } from '../siblings/shard-siblings.js';
 export { garbled, newerFormat } from '../store-refusals.js';
 export type { Store, StoreEngine } from '../store.js';
-export { countTombstones } from '../tombstones/count-tombstones.js';
+export { countTombstones, type TombstoneCount } from '../tombstones/count-tombstones.js';
 export { purgeTombstones } from '../tombstones/purge-tombstones.js';

@@ -9,13 +9,14 @@ export {
 } from '../format.js';
 export { slotIdOf } from '../hash-tree/tree-keys.js';
 export {
+  expiredKey,
   expiryKey,
   readTombstoneKey,
   stampValue,
   TOMBSTONE_ENTRIES,
   tombstoneKey,
 } from '../indexes/index-keys.js';
-export { valueExpiresAtMs } from '../indexes/record-indexes.js';
+export { isExpiredValue, valueExpiresAtMs } from '../indexes/record-indexes.js';
 export { decodeLeadMark, LEAD_MARK_MS, type LeadMark } from '../lead-mark.js';
 export { plainValue } from '../log/compression.js';
 export {

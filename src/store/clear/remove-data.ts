@@ -1,4 +1,5 @@
 import { KvError } from '../../core/errors.js';
+import { expiredTwin } from '../../core/repair/cut-offs.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { decodeStateKey, STATE_KIND, stateOfSlots } from '../../core/serial/state-format.js';
 import { tokenOfData } from '../../core/version/data-key.js';
@@ -105,7 +106,9 @@ export async function removeData(
   await compactRemoved({ engine, ...parts }, { records: total, ...request }, signal);
   for (let removed = total; removed > 0; total += removed)
     removed = await removeEach(parts, records, signal);
-  const entries = request.runs.map((run) => tombstoneEntriesOf(parts, request, run));
+  const entries = [request.namespace, expiredTwin(request.namespace)].flatMap((namespace) =>
+    request.runs.map((run) => tombstoneEntriesOf(parts, { ...request, namespace }, run)),
+  );
   await removeEach(parts, entries, signal);
   await engine.logUpkeep().removals().finish(rangesOf(request));
   return total;

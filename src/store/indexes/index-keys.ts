@@ -1,4 +1,5 @@
-import { DATA_KEY_HEADER, DATA_PREFIX } from '../../core/version/data-key.js';
+import { expiredTwin, withoutTwin } from '../../core/repair/cut-offs.js';
+import { namespaceOfData, DATA_KEY_HEADER, DATA_PREFIX } from '../../core/version/data-key.js';
 import type { Stamp } from '../../core/version/version.js';
 import {
   concatBytes,
@@ -6,6 +7,7 @@ import {
   readU16be,
   readU48be,
   writeU16be,
+  writeU32be,
   writeU48be,
 } from '../../stdx/bytes.js';
 
@@ -59,10 +61,19 @@ export function tombstoneKey(dataKey: Uint8Array): Uint8Array {
   return withPrefix(dataKey, TOMBSTONE_PREFIX);
 }
 
+/** Like `tombstoneKey`, in the part of the index that lists expired values apart from deletes. */
+export function expiredKey(dataKey: Uint8Array): Uint8Array {
+  const key = tombstoneKey(dataKey);
+  writeU32be(key, 1, expiredTwin(namespaceOfData(dataKey)));
+  return key;
+}
+
 /** Returns the data key of a tombstone index entry, or undefined if the key is malformed. */
 export function readTombstoneKey(key: Uint8Array): Uint8Array | undefined {
   const dataKey = withPrefix(key, DATA_PREFIX);
-  return key[0] === TOMBSTONE_PREFIX && isDataKey(dataKey) ? dataKey : undefined;
+  if (key[0] !== TOMBSTONE_PREFIX || !isDataKey(dataKey)) return undefined;
+  writeU32be(dataKey, 1, withoutTwin(namespaceOfData(dataKey)));
+  return dataKey;
 }
 
 /** Encodes the value of a tombstone index entry: `ms u48be | logical u16be`. */

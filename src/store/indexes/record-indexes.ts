@@ -1,8 +1,9 @@
-import type { DecodedHead } from '../../core/version/record-codec.js';
+import { endedMs } from '../../core/repair/cut-offs.js';
+import { isSetRecord, type DecodedHead } from '../../core/version/record-codec.js';
 import type { RecordHead } from '../../core/version/record.js';
 import type { BatchOperation } from '../../env/storage.js';
 import type { Derivation, RecordChange } from '../record-change.js';
-import { expiryKey, stampValue, tombstoneKey } from './index-keys.js';
+import { expiredKey, expiryKey, stampValue, tombstoneKey } from './index-keys.js';
 
 /**
  * Maintains the expiry and tombstone indexes in the same batches as the records. The expiry index
@@ -12,25 +13,37 @@ import { expiryKey, stampValue, tombstoneKey } from './index-keys.js';
  * If the replaced record was unreadable, its expiry is unknown and its expiry entry stays. Code
  * that scans this index must check the record before acting, and remove an entry that matches none.
  */
-export const RECORD_INDEXES: Derivation = {
-  derive: (changes) => {
+export class RecordIndexes implements Derivation {
+  readonly #purgesEarly: (() => boolean) | undefined;
+
+  constructor(purgesEarly?: () => boolean) {
+    this.#purgesEarly = purgesEarly;
+  }
+
+  derive(changes: readonly RecordChange[]): readonly BatchOperation[] {
+    const place = this.#purgesEarly?.() === true ? 'apart' : 'among-deletes';
     const operations: BatchOperation[] = [];
     for (const change of changes)
-      for (const entry of entriesOfRecord(change)) operations.push(entry);
+      for (const entry of entriesOfRecord(change, place)) operations.push(entry);
     return operations;
-  },
-};
+  }
+}
+
+/**
+ * Where the tombstone of an expired value is listed. An early purge looks apart from the deletes,
+ * and release 0.8.0 only among them. A rebuild does not know which will follow.
+ */
+type ExpiredPlace = 'apart' | 'among-deletes' | 'both';
+
+interface IndexedChange extends Pick<RecordChange, 'dataKey' | 'before'> {
+  readonly after: RecordHead | undefined;
+}
 
 /** Returns the index operations for one record change. */
-export function entriesOfRecord({
-  dataKey,
-  before,
-  after,
-}: {
-  readonly dataKey: Uint8Array;
-  readonly before: RecordChange['before'];
-  readonly after: RecordHead | undefined;
-}): BatchOperation[] {
+export function entriesOfRecord(
+  { dataKey, before, after }: IndexedChange,
+  place: ExpiredPlace = 'both',
+): BatchOperation[] {
   const operations: BatchOperation[] = [];
   const wasAtMs = valueExpiresAtMs(before);
   const isAtMs = valueExpiresAtMs(after);
@@ -38,9 +51,15 @@ export function entriesOfRecord({
     operations.push({ type: 'del', key: expiryKey({ expiresAtMs: wasAtMs, dataKey }) });
   if (isAtMs !== undefined)
     operations.push({ type: 'put', key: expiryKey({ expiresAtMs: isAtMs, dataKey }), value: NONE });
-  if (after?.tombstone === true)
+  const isApart = after !== undefined && place !== 'among-deletes' && isExpiredValue(after);
+  if (after?.tombstone === true && !(isApart && place === 'apart'))
     operations.push({ type: 'put', key: tombstoneKey(dataKey), value: stampValue(after.version) });
   else if (mayBeTombstone(before)) operations.push({ type: 'del', key: tombstoneKey(dataKey) });
+  if (isApart) {
+    const value = stampValue({ ms: endedMs(after), logical: 0 });
+    operations.push({ type: 'put', key: expiredKey(dataKey), value });
+  } else if (typeof before === 'object' ? isExpiredValue(before) : before !== undefined)
+    operations.push({ type: 'del', key: expiredKey(dataKey) });
   return operations;
 }
 
@@ -52,6 +71,11 @@ const NONE = new Uint8Array(0);
  */
 export function valueExpiresAtMs(copy: DecodedHead | undefined): number | undefined {
   return typeof copy !== 'object' || copy.tombstone ? undefined : copy.expiresAtMs;
+}
+
+/** Whether a record is the tombstone of an expired value. A set cannot tell that from a delete. */
+export function isExpiredValue(record: RecordHead): boolean {
+  return record.tombstone && record.expiresAtMs !== undefined && !isSetRecord(record);
 }
 
 function mayBeTombstone(copy: DecodedHead | undefined): boolean {

@@ -28,6 +28,8 @@ export interface PurgeParts {
   readonly pace: Pacer;
   /** Set for the purges of repair, whose pages count as its reading. */
   readonly limit?: Pick<ReadLimit, 'read'> | undefined;
+  /** Whether a tombstone up to `upToMs` may go. Asked when the writer decides its removal. */
+  readonly isPurgeable?: (dataKey: Uint8Array, tombstone: RecordHead) => boolean;
   /** Called after each page with the work done, in records. */
   readonly onPage?: (records: number) => void;
 }
@@ -66,7 +68,13 @@ export async function purgeTombstones(
 ): Promise<PurgeCount> {
   const total = { purged: 0, kept: 0, purgedBytes: 0 };
   const visit = async (entries: readonly StorageEntry[]): Promise<number> => {
-    const ends = await Promise.all(entries.map((entry) => purgeEntry(parts, entry, purge.upToMs)));
+    const ends = entries.map(({ value }): PurgeEnd =>
+      isDue(value, purge.upToMs) ? 'gone' : 'kept',
+    );
+    const due = [...ends.keys()].filter((at) => ends[at] !== 'kept');
+    await Promise.all(
+      due.map(async (at) => (ends[at] = await purgeEntry(parts, entries[at]!.key, purge.upToMs))),
+    );
     const undone = ends.indexOf('again');
     let records = 0;
     for (const [at, end] of ends.entries()) {
@@ -115,13 +123,12 @@ async function readPage(
   });
 }
 
-async function purgeEntry(
-  parts: PurgeParts,
-  { key, value }: StorageEntry,
-  upToMs: number,
-): Promise<PurgeEnd> {
-  const stamp = readStampValue(value);
-  if (stamp !== undefined && stamp.ms > upToMs) return 'kept';
+/** The record decides about an entry that is unreadable. */
+function isDue(entryValue: Uint8Array, upToMs: number): boolean {
+  return (readStampValue(entryValue)?.ms ?? 0) <= upToMs;
+}
+
+async function purgeEntry(parts: PurgeParts, key: Uint8Array, upToMs: number): Promise<PurgeEnd> {
   const dataKey = readTombstoneKey(key);
   if (dataKey === undefined) return await drop(parts, key);
   let end: PurgeEnd = 'gone';
@@ -129,7 +136,8 @@ async function purgeEntry(
     entry: key,
     belongsTo: isTombstone,
     replace: (held) => {
-      end = held.version.ms > upToMs ? 'kept' : dataKey.length + held.encodedBytes;
+      const isKept = held.version.ms > upToMs || parts.isPurgeable?.(dataKey, held) === false;
+      end = isKept ? 'kept' : dataKey.length + held.encodedBytes;
       return end === 'kept' ? 'keep' : undefined;
     },
     deadlineMs: backgroundDeadline(parts),

@@ -38,7 +38,7 @@ beforeEach(async () => {
     await new Promise((resolve) =>
       store.apply(mutation({ key: `late${i}`, ms: 5, value }), resolve),
     );
-  await store.watermarks.raise(1, [{ from: 0, to: 1 << 20 }], 7);
+  await store.watermarks.raise(1, [{ from: 0, to: 1 << 20 }], { deletedMs: 7 });
   before = { sequence: store.sequence(), writer: store.writerId() };
   await hashTree.stop();
   await store.close();

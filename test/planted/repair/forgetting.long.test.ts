@@ -2,9 +2,12 @@ import { describe, it, vi } from 'vitest';
 import type { NodeId } from '../../../src/core/metadata/cluster-metadata.js';
 import { GroupRepairs } from '../../../src/node/repair/group-repair.js';
 import type * as PurgeRunModule from '../../../src/node/repair/purge-run.js';
+import { PurgeSchedule } from '../../../src/node/repair/purge-schedule.js';
 import type { ScheduledFault } from '../../../src/sim/faults/fault.js';
+import { replacing } from '../../../src/sim/run/replacing.js';
 import { toHex } from '../../../src/stdx/bytes.js';
 import { DurableHlc } from '../../../src/store/hlc-service.js';
+import { PurgeWatermarks } from '../../../src/store/purge-watermarks.js';
 import { Store } from '../../../src/store/store.js';
 import type * as WriteBatchModule from '../../../src/store/write-batch.js';
 import { expectCaught, inMethod, named } from '../../support/sim/find-violation.js';
@@ -17,23 +20,23 @@ const GRACE_MS = 20_000;
 
 vi.mock('../../../src/node/repair/purge-run.js', async (importOriginal) => {
   const original = await importOriginal<typeof PurgeRunModule>();
-  const purgeOf: typeof original.purgeOf = (parts, stopping) => {
-    const { clock } = parts;
-    const purge = original.purgeOf(parts, stopping);
-    return async (namespace, request) => {
-      if (planted.mistake !== 'purged by age') return await purge(namespace, request);
-      const watermarks = request.watermarks.map((run) => ({
-        ...run,
-        value: clock.wallMs() - GRACE_MS,
-      }));
-      // Hide the bug from the assertion at the start of a purge.
-      const reveal = inMethod(parts.store.watermarks, 'within', () => () => [])();
-      const purging = purge(namespace, { ...request, watermarks });
-      reveal();
-      return await purging;
-    };
-  };
-  return { ...original, purgeOf };
+  class PurgeRuns extends original.PurgeRuns {
+    constructor(parts: PurgeRunModule.PurgeRunParts, stopping: AbortSignal) {
+      const { clock, store } = parts;
+      const byAge: Partial<Store['watermarks']> = {
+        cutOffsWithin: (_, run) => [{ ...run, deletedMs: clock.wallMs() - GRACE_MS, expiredMs: 0 }],
+        isPurgeable: () => true,
+      };
+      const misled = {
+        scan: store.scan.bind(store),
+        swap: store.swap.bind(store),
+        writeSystem: store.writeSystem.bind(store),
+        watermarks: replacing(store.watermarks, byAge),
+      } as typeof store;
+      super(planted.mistake === 'purged by age' ? { ...parts, store: misled } : parts, stopping);
+    }
+  }
+  return { ...original, PurgeRuns };
 });
 
 vi.mock('../../../src/store/write-batch.js', async (importOriginal) => {
@@ -73,6 +76,35 @@ const AWAY: readonly ScheduledFault[] = [
 ];
 
 const HUNT = { seeds: 5, minutes: 1.6, graceMs: GRACE_MS, rule: 'floor-broken' } as const;
+
+describe('with ever new keys, the simulator detects a purge of expired values that', () => {
+  const CHURN = {
+    seeds: 2,
+    nodes: 3,
+    clients: 2,
+    minutes: 1.8,
+    churn: true,
+    faults: 'none',
+  } as const;
+
+  it('is too early, because it does not wait for the hint window', async () => {
+    const plant = inMethod(
+      PurgeWatermarks.prototype,
+      'raise',
+      (right) =>
+        function (this: PurgeWatermarks, namespace, runs, { deletedMs, expiredMs = 0 }) {
+          const earlyMs = expiredMs > 0 ? expiredMs + 40_000 : 0;
+          return right.call(this, namespace, runs, { deletedMs, expiredMs: earlyMs });
+        },
+    );
+    await expectCaught({ ...CHURN, plant, rule: 'floor-broken' });
+  });
+
+  it('never comes, because it waits for the daily repair', async () => {
+    const plant = inMethod(PurgeSchedule.prototype, 'dueOf', () => async () => undefined);
+    await expectCaught({ ...CHURN, plant, rule: 'tombstones-pile-up' });
+  });
+});
 
 describe('the simulator detects unsafe purging of tombstones when', () => {
   it('tombstones are purged by age although an owner was down', async () => {

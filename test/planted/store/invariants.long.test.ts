@@ -5,7 +5,7 @@ import { BallotGate } from '../../../src/node/serial/ballot-gate.js';
 import type { SimOptions } from '../../../src/sim/run/sim-options.js';
 import type * as BytesModule from '../../../src/stdx/bytes.js';
 import { checkCopy } from '../../../src/store/background-store.js';
-import { RECORD_INDEXES } from '../../../src/store/indexes/record-indexes.js';
+import { RecordIndexes } from '../../../src/store/indexes/record-indexes.js';
 import { RecordLog } from '../../../src/store/log/record-log.js';
 import type { RecordChange } from '../../../src/store/record-change.js';
 import { inMethod, named, type Hunt } from '../../support/sim/find-violation.js';
@@ -60,10 +60,15 @@ afterEach(() => {
 });
 
 function whileDeriving(spoil: (change: RecordChange) => void): Hunt['plant'] {
-  return inMethod(RECORD_INDEXES, 'derive', (derive) => (changes, sequence) => {
-    for (const change of changes) spoil(change);
-    return derive(changes, sequence);
-  });
+  return inMethod(
+    RecordIndexes.prototype,
+    'derive',
+    (derive) =>
+      function (this: RecordIndexes, changes) {
+        for (const change of changes) spoil(change);
+        return derive.call(this, changes);
+      },
+  );
 }
 
 it.each([

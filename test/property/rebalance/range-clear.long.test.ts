@@ -107,7 +107,7 @@ class Run {
         slot,
         this.#held().filter(({ token }) => isWithin(token, { from: slot, to: slot + 1 })),
       );
-    await this.#under.store.watermarks.raise(1, [run], 20);
+    await this.#under.store.watermarks.raise(1, [run], { deletedMs: 20 });
     await this.#under.times.note(1, [run], 70);
   }
 

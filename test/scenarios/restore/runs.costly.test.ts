@@ -173,7 +173,10 @@ describe('a replica', () => {
     async (restores, ms) => {
       const node = await RepairingNode.open(3);
       const { scheduler, store } = node.under;
-      await scheduler.settle(store.watermarks.raise(1, [{ from: 0, to: SLOT_COUNT }], 5), 1_000);
+      await scheduler.settle(
+        store.watermarks.raise(1, [{ from: 0, to: SLOT_COUNT }], { deletedMs: 5 }),
+        1_000,
+      );
       const request = { epoch: node.metadata.epoch, namespace: 1, body: { ...body, restores } };
       await scheduler.settle(node.respond(request, 1_000), 1_000);
       expect(store.watermarks.ofKey(dataKey)).toBe(ms);

@@ -12,7 +12,7 @@ import type { PeerLink } from '../../../src/env/transport.js';
 import { DirtySlots } from '../../../src/node/hints/dirty-slots.js';
 import { DirtySlotRepair } from '../../../src/node/repair/dirty-slot-repair.js';
 import { GroupRepairs } from '../../../src/node/repair/group-repair.js';
-import { purgeOf } from '../../../src/node/repair/purge-run.js';
+import { PurgeRuns } from '../../../src/node/repair/purge-run.js';
 import { Recovery } from '../../../src/node/repair/recovery.js';
 import { RepairCycle } from '../../../src/node/repair/repair-cycle.js';
 import { driverOf, repairGroups } from '../../../src/node/repair/repair-groups.js';
@@ -97,7 +97,7 @@ export class RepairingNode {
     };
     const replica = new RepairReplica({
       ...shared,
-      purge: purgeOf({ store, clock, limit: hashTree.readLimit }, tasks.signal),
+      purges: new PurgeRuns({ store, clock, limit: hashTree.readLimit }, tasks.signal),
       requestRepair: (namespace, runs, sinceMs) =>
         this.cycle.requestRepair(namespace, runs, sinceMs),
       heal: () => undefined,

@@ -144,7 +144,9 @@ export class ThreeReplicas {
 
   async raiseWatermark(watermarkMs: number, where: readonly number[]): Promise<void> {
     for (const store of where)
-      await this.stores[store]!.store.watermarks.raise(NAMESPACE, WHOLE_RING, watermarkMs);
+      await this.stores[store]!.store.watermarks.raise(NAMESPACE, WHOLE_RING, {
+        deletedMs: watermarkMs,
+      });
   }
 
   watermarkOf(key: string, replica: number): number {
@@ -266,10 +268,13 @@ export class ThreeReplicas {
         change: async () => view,
         subscribe: () => () => undefined,
       },
-      purge: async (_, { watermarks }) => {
-        let dropped = 0;
-        for (const run of watermarks) dropped += await this.#purge(under, run, run.value);
-        return { dropped, until: undefined };
+      purges: {
+        purge: async (_, { watermarks }) => {
+          const held = watermarks.flatMap((run) => under.store.watermarks.within(NAMESPACE, run));
+          let dropped = 0;
+          for (const run of held) dropped += await this.#purge(under, run, run.value);
+          return { dropped, until: undefined };
+        },
       },
       times: this.#timesOf(replica),
       clients: () => ({ state: 'none', pressure: 0 }),

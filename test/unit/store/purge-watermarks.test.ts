@@ -46,7 +46,7 @@ beforeEach(async () => {
 
 describe('a purge watermark', () => {
   it('drops writes at or below it: a repair succeeds, and a client must restamp', async () => {
-    await under.store.watermarks.raise(NAMESPACE, [runOf()], 10);
+    await under.store.watermarks.raise(NAMESPACE, [runOf()], { deletedMs: 10 });
     expect(await under.apply({ ms: 10, repair: true })).toEqual(WRITTEN);
     const refused = await under.apply({ ms: 10 });
     expect(refused).toMatchObject({ kind: 'superseded', version: { ms: 10, logical: 0xffff } });
@@ -57,7 +57,7 @@ describe('a purge watermark', () => {
 
   it('keeps stored records, and still acknowledges a retry of them', async () => {
     await under.apply({ ms: 5 });
-    await under.store.watermarks.raise(NAMESPACE, [runOf()], 10);
+    await under.store.watermarks.raise(NAMESPACE, [runOf()], { deletedMs: 10 });
     expect(await under.textOf()).toBe('v5');
     expect(await under.apply({ ms: 5 })).toEqual(WRITTEN);
     expect(await under.apply({ ms: 4 })).toMatchObject({ kind: 'superseded', version: { ms: 5 } });
@@ -67,13 +67,13 @@ describe('a purge watermark', () => {
     await putTombstone(10);
     await putTombstone(11, 'other');
     expect(await under.textOf()).toBe('');
-    await under.store.watermarks.raise(NAMESPACE, [runOf(), runOf('other')], 10);
+    await under.store.watermarks.raise(NAMESPACE, [runOf(), runOf('other')], { deletedMs: 10 });
     expect((await under.read()).kind).toBe('missing');
     expect((await under.read('other')).kind).toBe('found');
   });
 
   it('applies to one slot of one namespace, and survives a crash', async () => {
-    await under.store.watermarks.raise(NAMESPACE, [runOf()], 10);
+    await under.store.watermarks.raise(NAMESPACE, [runOf()], { deletedMs: 10 });
     await under.crash();
     expect(await under.apply({ ms: 9 })).toMatchObject({ kind: 'superseded' });
     expect(await under.apply({ key: 'other', ms: 9 })).toEqual(WRITTEN);
@@ -83,14 +83,14 @@ describe('a purge watermark', () => {
   });
 
   it('is never lowered by a smaller raise', async () => {
-    await under.store.watermarks.raise(NAMESPACE, [runOf()], 10);
-    await under.store.watermarks.raise(NAMESPACE, [runOf()], 9);
+    await under.store.watermarks.raise(NAMESPACE, [runOf()], { deletedMs: 10 });
+    await under.store.watermarks.raise(NAMESPACE, [runOf()], { deletedMs: 9 });
     expect(under.store.watermarks.within(NAMESPACE, runOf())).toEqual([{ ...runOf(), value: 10 }]);
   });
 
   it('is durably reset in a slot with an unreadable record, so that repair can restore the record', async () => {
     await under.apply({ ms: 5 });
-    await under.store.watermarks.raise(NAMESPACE, [runOf(), runOf('other')], 10);
+    await under.store.watermarks.raise(NAMESPACE, [runOf(), runOf('other')], { deletedMs: 10 });
     under.disk.damage(SHARD_FOLDER, dataKeyOf(), (value) => {
       value[20]! ^= 4;
       return value;
@@ -106,7 +106,7 @@ describe('a purge watermark', () => {
 
   it('is also reset when the repair itself finds the record unreadable', async () => {
     await under.apply({ ms: 5 });
-    await under.store.watermarks.raise(NAMESPACE, [runOf()], 10);
+    await under.store.watermarks.raise(NAMESPACE, [runOf()], { deletedMs: 10 });
     under.disk.damage(SHARD_FOLDER, dataKeyOf(), (value) => {
       value[20]! ^= 4;
       return value;
@@ -116,7 +116,7 @@ describe('a purge watermark', () => {
   });
 
   it('is 0 on disk once its reset completes, even if an earlier attempt failed', async () => {
-    await under.store.watermarks.raise(NAMESPACE, [runOf(), runOf('other')], 10);
+    await under.store.watermarks.raise(NAMESPACE, [runOf(), runOf('other')], { deletedMs: 10 });
     const room = await fillQueue();
     const reset = under.store.watermarks.resetRun(NAMESPACE, runOf());
     const full = { code: 'KV_OVERLOADED' };
@@ -130,9 +130,9 @@ describe('a purge watermark', () => {
   });
 
   it('whose write was delayed does not undo later changes', async () => {
-    await under.store.watermarks.raise(NAMESPACE, [runOf()], 10);
+    await under.store.watermarks.raise(NAMESPACE, [runOf()], { deletedMs: 10 });
     const room = await fillQueue();
-    const raised = under.store.watermarks.raise(NAMESPACE, [runOf('other')], 10);
+    const raised = under.store.watermarks.raise(NAMESPACE, [runOf('other')], { deletedMs: 10 });
     await turn();
     await room();
     await under.store.watermarks.forget(NAMESPACE, [runOf()]);
@@ -143,7 +143,7 @@ describe('a purge watermark', () => {
   });
 
   it('that is damaged on disk is reset to 0 and logged', async () => {
-    await under.store.watermarks.raise(NAMESPACE, [runOf()], 10);
+    await under.store.watermarks.raise(NAMESPACE, [runOf()], { deletedMs: 10 });
     await under.checkpoint();
     const key = Uint8Array.of(0x6d, 0x66, 0, 0, 0, NAMESPACE);
     under.disk.damage(SHARD_FOLDER, key, (value) => {

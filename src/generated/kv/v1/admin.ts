@@ -1488,14 +1488,19 @@ export interface NamespaceTombstones {
   /** Slots that the node owns, and how many have a purge watermark of 0. */
   readonly slots: number;
   readonly slotsAtZero: number;
-  /** The lowest purge watermark. Tombstones up to this timestamp can be purged; 0 means none. */
+  /** The lowest purge watermark. No newer tombstone is purged; 0 means none. */
   readonly floorMs: number;
   /** The ranges with the lowest watermarks. */
   readonly ranges: readonly HeldRange[];
   /** As in `TombstoneUsage`. Absent while they are being counted, and from older nodes. */
   readonly expired?: number | undefined;
   readonly deletes?: number | undefined;
-  readonly bytes?: number | undefined;
+  readonly bytes?:
+    | number
+    | undefined;
+  /** The namespace's grace period, and the age at which its expired values are purged if that is earlier. */
+  readonly graceMs?: number | undefined;
+  readonly expiredAgeMs?: number | undefined;
 }
 
 /** Ranges with the same owners, from the start of the first to the end of the last. */
@@ -1564,6 +1569,8 @@ export interface NamespacesResponse {
   readonly cluster: string;
   readonly epoch: number;
   readonly namespaces: readonly Namespace[];
+  /** The cluster's tombstone-grace. */
+  readonly graceMs?: number | undefined;
 }
 
 export interface Namespace {
@@ -1604,7 +1611,11 @@ export interface Namespace {
     | number
     | undefined;
   /** The most that the feed takes on each node; absent for the default, 1 GiB. */
-  readonly changesBytes?: number | undefined;
+  readonly changesBytes?:
+    | number
+    | undefined;
+  /** The age at which its deletes may be purged; absent for the cluster's tombstone-grace. */
+  readonly graceMs?: number | undefined;
 }
 
 export interface Namespace_ReplicationEntry {
@@ -1639,7 +1650,8 @@ export interface ChangeNamespaceRequest {
    * One of: create, create-serial, create-siblings, alter, drop. The mode is part of the action so
    * that an older node refuses it instead of creating an lww namespace. For the same reason,
    * add the suffix `-with-limits` if `limit` or `key_limit` is present, and then
-   * `-with-compression` if `compression` is, and `-with-changes` if a `changes_` field is.
+   * `-with-compression` if `compression` is, `-with-changes` if a `changes_` field is, and
+   * `-with-grace` if `grace_ms` is.
    */
   readonly action: string;
   readonly name: string;
@@ -1669,7 +1681,11 @@ export interface ChangeNamespaceRequest {
     | undefined;
   /** As in Namespace. Absent means unchanged for alter. 0 turns the change feed off. */
   readonly changesMs?: number | undefined;
-  readonly changesBytes?: number | undefined;
+  readonly changesBytes?:
+    | number
+    | undefined;
+  /** As in Namespace. Absent means unchanged for alter. 0 returns to the cluster's setting. */
+  readonly graceMs?: number | undefined;
 }
 
 export interface ChangeNamespaceRequest_ReplicationEntry {
@@ -12966,6 +12982,8 @@ function createBaseNamespaceTombstones(): NamespaceTombstones {
     expired: undefined,
     deletes: undefined,
     bytes: undefined,
+    graceMs: undefined,
+    expiredAgeMs: undefined,
   };
 }
 
@@ -13003,6 +13021,12 @@ export const NamespaceTombstones: MessageFns<NamespaceTombstones> = {
     }
     if (message.bytes !== undefined) {
       writer.uint32(88).uint64(message.bytes);
+    }
+    if (message.graceMs !== undefined) {
+      writer.uint32(96).uint64(message.graceMs);
+    }
+    if (message.expiredAgeMs !== undefined) {
+      writer.uint32(104).uint64(message.expiredAgeMs);
     }
     return writer;
   },
@@ -13106,6 +13130,22 @@ export const NamespaceTombstones: MessageFns<NamespaceTombstones> = {
             }
 
             message.bytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 12: {
+            if (tag !== 96) {
+              break;
+            }
+
+            message.graceMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 13: {
+            if (tag !== 104) {
+              break;
+            }
+
+            message.expiredAgeMs = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -13667,7 +13707,7 @@ export const NamespacesRequest: MessageFns<NamespacesRequest> = {
 };
 
 function createBaseNamespacesResponse(): NamespacesResponse {
-  return { viewedFrom: "", cluster: "", epoch: 0, namespaces: [] };
+  return { viewedFrom: "", cluster: "", epoch: 0, namespaces: [], graceMs: undefined };
 }
 
 export const NamespacesResponse: MessageFns<NamespacesResponse> = {
@@ -13683,6 +13723,9 @@ export const NamespacesResponse: MessageFns<NamespacesResponse> = {
     }
     for (const v of message.namespaces) {
       Namespace.encode(v!, writer.uint32(34).fork()).join();
+    }
+    if (message.graceMs !== undefined) {
+      writer.uint32(40).uint64(message.graceMs);
     }
     return writer;
   },
@@ -13732,6 +13775,14 @@ export const NamespacesResponse: MessageFns<NamespacesResponse> = {
             message.namespaces.push(Namespace.decode(reader, reader.uint32()));
             continue;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.graceMs = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -13761,6 +13812,7 @@ function createBaseNamespace(): Namespace {
     compression: undefined,
     changesMs: undefined,
     changesBytes: undefined,
+    graceMs: undefined,
   };
 }
 
@@ -13807,6 +13859,9 @@ export const Namespace: MessageFns<Namespace> = {
     }
     if (message.changesBytes !== undefined) {
       writer.uint32(112).uint64(message.changesBytes);
+    }
+    if (message.graceMs !== undefined) {
+      writer.uint32(120).uint64(message.graceMs);
     }
     return writer;
   },
@@ -13940,6 +13995,14 @@ export const Namespace: MessageFns<Namespace> = {
             }
 
             message.changesBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 15: {
+            if (tag !== 120) {
+              break;
+            }
+
+            message.graceMs = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -14232,6 +14295,7 @@ function createBaseChangeNamespaceRequest(): ChangeNamespaceRequest {
     compression: undefined,
     changesMs: undefined,
     changesBytes: undefined,
+    graceMs: undefined,
   };
 }
 
@@ -14269,6 +14333,9 @@ export const ChangeNamespaceRequest: MessageFns<ChangeNamespaceRequest> = {
     }
     if (message.changesBytes !== undefined) {
       writer.uint32(88).uint64(message.changesBytes);
+    }
+    if (message.graceMs !== undefined) {
+      writer.uint32(96).uint64(message.graceMs);
     }
     return writer;
   },
@@ -14375,6 +14442,14 @@ export const ChangeNamespaceRequest: MessageFns<ChangeNamespaceRequest> = {
             }
 
             message.changesBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 12: {
+            if (tag !== 96) {
+              break;
+            }
+
+            message.graceMs = longToNumber(reader.uint64());
             continue;
           }
         }

@@ -16,6 +16,8 @@ export interface SettingsRequest {
   readonly values: { [key: string]: string };
   /** Runs the checks and returns the result, but changes nothing. */
   readonly dryRun: boolean;
+  /** Finishes the upgrade, which turns the early purge on and rules out a return to release 0.8.0. */
+  readonly finishesUpgrade?: boolean | undefined;
 }
 
 export interface SettingsRequest_ValuesEntry {
@@ -54,7 +56,7 @@ export interface ClusterSetting {
 }
 
 function createBaseSettingsRequest(): SettingsRequest {
-  return { values: {}, dryRun: false };
+  return { values: {}, dryRun: false, finishesUpgrade: undefined };
 }
 
 export const SettingsRequest: MessageFns<SettingsRequest> = {
@@ -64,6 +66,9 @@ export const SettingsRequest: MessageFns<SettingsRequest> = {
     });
     if (message.dryRun !== false) {
       writer.uint32(16).bool(message.dryRun);
+    }
+    if (message.finishesUpgrade !== undefined) {
+      writer.uint32(24).bool(message.finishesUpgrade);
     }
     return writer;
   },
@@ -98,6 +103,14 @@ export const SettingsRequest: MessageFns<SettingsRequest> = {
             }
 
             message.dryRun = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.finishesUpgrade = reader.bool();
             continue;
           }
         }

@@ -30,7 +30,7 @@ function list(
 /** `k: send 9 from 0 to 1,2` or `k: drop from 1`. */
 function tasks(...lists: readonly ReplicaList[]): readonly string[] {
   const purgedUpToMs = Math.max(...lists.map(({ watermarkMs }) => watermarkMs));
-  return compareCopies(lists, purgedUpToMs).map((task) =>
+  return compareCopies(lists, { deletedMs: purgedUpToMs, expiredMs: 0 }).map((task) =>
     task.kind === 'send'
       ? `${utf8Decode(task.dataKey)}: send ${task.digest.version.ms} from ${task.holder} to ${task.to.join()}`
       : `${utf8Decode(task.dataKey)}: drop from ${task.from.map(({ replica }) => replica).join()}`,

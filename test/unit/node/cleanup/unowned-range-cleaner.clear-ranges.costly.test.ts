@@ -135,8 +135,8 @@ describe('clearing ranges', () => {
 
   it('durably resets their watermarks and repair times', async () => {
     const around = { from: 50, to: 250 };
-    await under.store.watermarks.raise(1, [around], 40);
-    await under.store.watermarks.raise(2, [around], 40);
+    await under.store.watermarks.raise(1, [around], { deletedMs: 40 });
+    await under.store.watermarks.raise(2, [around], { deletedMs: 40 });
     await under.times.note(1, [around], 70);
     await under.cleared([RUN]);
     for (const reopen of [false, true]) {
@@ -158,7 +158,7 @@ describe('clearing ranges', () => {
       for (let syncs = 0; syncs < 7; syncs++) {
         under = await ClearUnderTest.open();
         await fill();
-        await under.store.watermarks.raise(1, [RUN], 9);
+        await under.store.watermarks.raise(1, [RUN], { deletedMs: 9 });
         await under.times.note(1, [RUN], 70);
         under.gate.shut('sync');
         const clearing = under.clear([RUN]).catch((error: unknown) => error);
@@ -205,7 +205,7 @@ describe('a clear', () => {
 
   it('does nothing if it is already aborted', async () => {
     await fill(3);
-    await under.store.watermarks.raise(1, [RUN], 9);
+    await under.store.watermarks.raise(1, [RUN], { deletedMs: 9 });
     const clearing = under.clear([RUN], { signal: AbortSignal.abort() });
     await expect(clearing).rejects.toMatchObject({ code: 'KV_NOT_READY' });
     expect(under.store.watermarks.within(1, RUN)).toEqual([{ ...RUN, value: 9 }]);

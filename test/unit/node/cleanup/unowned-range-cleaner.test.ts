@@ -34,7 +34,7 @@ afterEach(async () => {
 describe('the unowned range cleaner', () => {
   it('removes only the records of unowned ranges, after a startup delay', async () => {
     await under.putAll();
-    await under.store.watermarks.raise(1, [ALL], 3);
+    await under.store.watermarks.raise(1, [ALL], { deletedMs: 3 });
     await under.times.note(1, [ALL], 70);
     under.cleaner.start();
     await under.scheduler.advance(STORE_LIMITS.leftoverAfterMs - 1);

@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { splitRuns } from '../../../../src/core/hash-tree/leaf-runs.js';
 import { REPAIR_LIMITS } from '../../../../src/core/repair/repair-limits.js';
 import { SLOT_COUNT } from '../../../../src/core/ring/token.js';
-import { purgeOf, type PurgeEnd } from '../../../../src/node/repair/purge-run.js';
+import { PurgeRuns, type PurgeEnd } from '../../../../src/node/repair/purge-run.js';
 import { BUDGET, PACE, UPKEEP } from '../../../../src/pacing/pace-limits.js';
 import { UpkeepPacer } from '../../../../src/pacing/upkeep-pacer.js';
 import { ReadLimit } from '../../../../src/store/read-limit.js';
@@ -16,12 +16,12 @@ let under: StoreUnderTest;
 beforeEach(async () => {
   under = await StoreUnderTest.open();
   await Promise.all(KEYS.map((key, i) => under.apply({ key, ms: 1 + i, tombstone: true })));
-  await under.store.watermarks.raise(1, [ALL], ALL.value);
+  await under.store.watermarks.raise(1, [ALL], { deletedMs: ALL.value });
 });
 
 function purging(signal: AbortSignal, after?: Uint8Array): Promise<PurgeEnd> {
   const { store, clock } = under;
-  return purgeOf({ store, clock, limit: new ReadLimit({ clock }, signal) }, signal)(1, {
+  return new PurgeRuns({ store, clock, limit: new ReadLimit({ clock }, signal) }, signal).purge(1, {
     watermarks: [ALL],
     after,
   });
@@ -38,13 +38,13 @@ describe('a tombstone purge during repair', () => {
   it('takes no time for runs without tombstones, in whatever order they come', async () => {
     const { store, clock, scheduler } = under;
     const { signal } = new AbortController();
-    const purge = purgeOf({ store, clock, limit: new ReadLimit({ clock }, signal) }, signal);
+    const runner = new PurgeRuns({ store, clock, limit: new ReadLimit({ clock }, signal) }, signal);
     const runs = splitRuns([ALL], 400).map(([run]) => ({ ...ALL, ...run }));
     const request = { watermarks: [...runs.slice(200), ...runs.slice(0, 200)], after: undefined };
-    expect((await scheduler.settle(purge(1, request), 600_000)).dropped).toBe(KEYS.length);
+    expect((await scheduler.settle(runner.purge(1, request), 600_000)).dropped).toBe(KEYS.length);
     await under.apply({ key: 'late', ms: 2e6, tombstone: true });
     const startMs = clock.monotonicMs();
-    await scheduler.settle(purge(1, request), 600_000);
+    await scheduler.settle(runner.purge(1, request), 600_000);
     expect(clock.monotonicMs() - startMs).toBeLessThan(runs.length / 20);
   });
 
@@ -75,7 +75,7 @@ describe('a tombstone purge during repair', () => {
     const pace = new UpkeepPacer({ clock }, { added: () => (deletes += 20_000), ...PACE.purge });
     const limit = new ReadLimit({ clock }, signal);
     const request = { watermarks: [ALL], after: undefined };
-    const purge = purgeOf({ store, clock, limit, pace }, signal)(1, request);
+    const purge = new PurgeRuns({ store, clock, limit, pace }, signal).purge(1, request);
     expect((await under.scheduler.settle(purge, 600_000)).dropped).toBe(KEYS.length);
     expect(limit.total.entries).toBeLessThan(KEYS.length);
     expect(pace.urgency).toBeLessThanOrEqual(BUDGET.slowWrites.from);
@@ -86,23 +86,25 @@ describe('a tombstone purge during repair', () => {
     const { signal } = new AbortController();
     let deletes = 0;
     const pace = new UpkeepPacer({ clock }, { added: () => (deletes += 1_000), ...PACE.purge });
-    const purge = purgeOf({ store, clock, limit: new ReadLimit({ clock }, signal), pace }, signal);
+    const runner = new PurgeRuns(
+      { store, clock, limit: new ReadLimit({ clock }, signal), pace },
+      signal,
+    );
     const request = { watermarks: [ALL], after: undefined };
-    await under.scheduler.settle(purge(1, request), 600_000);
+    await under.scheduler.settle(runner.purge(1, request), 600_000);
     expect(pace.owed).toBeGreaterThan(0);
     // Deletes between two ranges, while the repair compares, count only up to a bound.
     deletes += 1e6;
     pace.advance(0);
     expect(pace.owed).toBe(UPKEEP.owed.suspended);
-    await under.scheduler.settle(purge(1, request), 600_000);
+    await under.scheduler.settle(runner.purge(1, request), 600_000);
     expect(pace.urgency).toBe(0);
   });
 
-  it('asserts that the watermark covers what it purges', async () => {
-    await under.store.watermarks.resetRun(1, ALL);
-    await expect(purging(new AbortController().signal)).rejects.toThrow(
-      'up to the purge watermark',
-    );
+  it('purges nothing above its own cut-off, whatever the driver asks', async () => {
+    await under.scheduler.settle(under.store.watermarks.resetRun(1, ALL), 600_000);
+    const end = await under.scheduler.settle(purging(new AbortController().signal), 600_000);
+    expect(end.dropped).toBe(0);
     expect(await under.read('k1')).toMatchObject({ kind: 'found' });
   });
 

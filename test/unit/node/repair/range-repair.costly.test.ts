@@ -264,11 +264,14 @@ describe('the purge watermark', () => {
     expect(replicas.watermarkOf('a', 2)).toBe(0);
   });
 
-  it("is capped by each owner's own clock, and does not rise on an unverified clock", async () => {
+  it("is capped by each owner's own clock, and rises nowhere while one clock is unverified", async () => {
     const oldMs = forgottenAgeMs(DEFAULT_SETTINGS);
     replicas.clocksMs = [oldMs + 100, oldMs + 40, undefined];
     await replicas.repair({ watermarkMs: 90 });
-    expect(ALL.map((i) => replicas.watermarkOf('a', i))).toEqual([90, 40, 0]);
+    expect(ALL.map((i) => replicas.watermarkOf('a', i))).toEqual([0, 0, 0]);
+    replicas.clocksMs[2] = oldMs + 100;
+    await replicas.repair({ watermarkMs: 90 });
+    expect(ALL.map((i) => replicas.watermarkOf('a', i))).toEqual([90, 40, 90]);
   });
 
   it('does not rise if any request failed', async () => {
@@ -321,7 +324,7 @@ describe('the purge watermark', () => {
     await replicas.put('a', { ms: 5 }, [0]);
     await replicas.putTombstone('b', 6, [1]);
     const run = { from: replicas.leafOf('a'), to: replicas.leafOf('a') + 1 };
-    await replicas.stores[0]!.store.watermarks.raise(1, [run], 10);
+    await replicas.stores[0]!.store.watermarks.raise(1, [run], { deletedMs: 10 });
     await replicas.repair();
     expect(replicas.contents()).toEqual(['a=v5 b=x6', 'a=v5 b=x6', 'a=v5 b=x6']);
   });

@@ -120,7 +120,10 @@ describe('a scrub', () => {
     const { namespace, token } = coordinates('k7');
     const slot = token >>> 12;
     const run = { from: slot, to: slot + 1 };
-    await under.scheduler.settle(under.store.watermarks.raise(namespace, [run], 5), 60_000);
+    await under.scheduler.settle(
+      under.store.watermarks.raise(namespace, [run], { deletedMs: 5 }),
+      60_000,
+    );
     corrupt('k7');
     await under.scheduler.advance(CYCLE_MS + 60_000);
     expect(under.store.watermarks.within(namespace, run)).toEqual([{ ...run, value: 0 }]);
@@ -144,7 +147,7 @@ describe('a scrub', () => {
     await under.scheduler.settle(tasks.stop(), 60_000);
     scrubber = scrubberOf(withBadBlock(under.store, broken));
     const run = { from: 0, to: 2 ** 20 };
-    await under.scheduler.settle(under.store.watermarks.raise(1, [run], 5), 60_000);
+    await under.scheduler.settle(under.store.watermarks.raise(1, [run], { deletedMs: 5 }), 60_000);
     await under.scheduler.advance(CYCLE_MS + 120_000);
     expect(scrubber.view().unreadable).toBe(1);
     expect(scrubber.view().endedRecords).toBeGreaterThan(RECORDS * 0.9);
@@ -196,7 +199,7 @@ describe('a scrub of several namespaces', () => {
     await under.scheduler.settle(tasks.stop(), 60_000);
     scrubber = scrubberOf(withBadBlock(under.store, broken));
     const run = { from: 0, to: 2 ** 20 };
-    await under.scheduler.settle(under.store.watermarks.raise(4, [run], 5), 60_000);
+    await under.scheduler.settle(under.store.watermarks.raise(4, [run], { deletedMs: 5 }), 60_000);
     await under.scheduler.advance(CYCLE_MS);
     expect(under.store.watermarks.within(4, run)).toEqual([{ ...run, value: 0 }]);
   });

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { compareCopies } from '../../../../src/core/repair/compare-copies.js';
+import { NO_CUT_OFFS } from '../../../../src/core/repair/cut-offs.js';
 import { recordOfSet, setOf } from '../../../../src/core/siblings/set-codec.js';
 import {
   applyWrite,
@@ -151,7 +152,7 @@ describe('repairing sets', () => {
       unreadable: new Set<string>(),
       watermarkMs,
     }));
-    return compareCopies(lists, 0, true).map((task) =>
+    return compareCopies(lists, NO_CUT_OFFS, true).map((task) =>
       task.kind === 'send' ? `${task.holder} to ${task.to.join()}` : task.kind,
     );
   };

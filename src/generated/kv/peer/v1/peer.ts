@@ -834,14 +834,24 @@ export interface RepairBegun {
   /** The owner is sending hints to an owner of these slots, or is receiving hints. */
   readonly hasHints: boolean;
   /** With `has_lost`: the owner only dropped the last frame of its log. */
-  readonly droppedFrame?: boolean | undefined;
+  readonly droppedFrame?:
+    | boolean
+    | undefined;
+  /** The expiry cut-offs that are set. `floors` are the delete cut-offs. */
+  readonly expired: readonly SlotFloor[];
+  /** The owner's clock has not been compared with a peer's, so no cut-off may rise. */
+  readonly isClockUnconfirmed?: boolean | undefined;
 }
 
 /** Purges tombstones up to these watermarks. */
 export interface RepairSettle {
   readonly floors: readonly SlotFloor[];
   /** The previous reply's `until`. Absent on the first request. */
-  readonly after?: Uint8Array | undefined;
+  readonly after?:
+    | Uint8Array
+    | undefined;
+  /** Purges expired values, and reads no deletes. */
+  readonly onlyExpired?: boolean | undefined;
 }
 
 export interface RepairSettled {
@@ -998,6 +1008,8 @@ export interface RepairComplete {
   readonly boot: number;
   /** Time since the repair started. */
   readonly agoMs: number;
+  /** The new expiry cut-off. `floor_ms` is the delete cut-off. */
+  readonly expiredMs?: number | undefined;
 }
 
 /** Requests an early repair of the slots, regardless of the schedule. */
@@ -7077,7 +7089,16 @@ export const RepairBegin: MessageFns<RepairBegin> = {
 };
 
 function createBaseRepairBegun(): RepairBegun {
-  return { boot: 0, floors: [], hasLost: false, hasSpans: false, hasHints: false, droppedFrame: undefined };
+  return {
+    boot: 0,
+    floors: [],
+    hasLost: false,
+    hasSpans: false,
+    hasHints: false,
+    droppedFrame: undefined,
+    expired: [],
+    isClockUnconfirmed: undefined,
+  };
 }
 
 export const RepairBegun: MessageFns<RepairBegun> = {
@@ -7099,6 +7120,12 @@ export const RepairBegun: MessageFns<RepairBegun> = {
     }
     if (message.droppedFrame !== undefined) {
       writer.uint32(48).bool(message.droppedFrame);
+    }
+    for (const v of message.expired) {
+      SlotFloor.encode(v!, writer.uint32(58).fork()).join();
+    }
+    if (message.isClockUnconfirmed !== undefined) {
+      writer.uint32(64).bool(message.isClockUnconfirmed);
     }
     return writer;
   },
@@ -7164,6 +7191,22 @@ export const RepairBegun: MessageFns<RepairBegun> = {
             message.droppedFrame = reader.bool();
             continue;
           }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.expired.push(SlotFloor.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.isClockUnconfirmed = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -7178,7 +7221,7 @@ export const RepairBegun: MessageFns<RepairBegun> = {
 };
 
 function createBaseRepairSettle(): RepairSettle {
-  return { floors: [], after: undefined };
+  return { floors: [], after: undefined, onlyExpired: undefined };
 }
 
 export const RepairSettle: MessageFns<RepairSettle> = {
@@ -7188,6 +7231,9 @@ export const RepairSettle: MessageFns<RepairSettle> = {
     }
     if (message.after !== undefined) {
       writer.uint32(18).bytes(message.after);
+    }
+    if (message.onlyExpired !== undefined) {
+      writer.uint32(24).bool(message.onlyExpired);
     }
     return writer;
   },
@@ -7219,6 +7265,14 @@ export const RepairSettle: MessageFns<RepairSettle> = {
             }
 
             message.after = reader.bytes();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.onlyExpired = reader.bool();
             continue;
           }
         }
@@ -8471,7 +8525,7 @@ export const RepairApply: MessageFns<RepairApply> = {
 };
 
 function createBaseRepairComplete(): RepairComplete {
-  return { runs: [], floorMs: 0, boot: 0, agoMs: 0 };
+  return { runs: [], floorMs: 0, boot: 0, agoMs: 0, expiredMs: undefined };
 }
 
 export const RepairComplete: MessageFns<RepairComplete> = {
@@ -8487,6 +8541,9 @@ export const RepairComplete: MessageFns<RepairComplete> = {
     }
     if (message.agoMs !== 0) {
       writer.uint32(32).uint64(message.agoMs);
+    }
+    if (message.expiredMs !== undefined) {
+      writer.uint32(40).uint64(message.expiredMs);
     }
     return writer;
   },
@@ -8534,6 +8591,14 @@ export const RepairComplete: MessageFns<RepairComplete> = {
             }
 
             message.agoMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.expiredMs = longToNumber(reader.uint64());
             continue;
           }
         }

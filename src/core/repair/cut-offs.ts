@@ -1,0 +1,101 @@
+import { watermarkLimitMs } from '../backup/restore-state.js';
+import type { Namespace } from '../metadata/cluster-metadata.js';
+import type { RecordHead } from '../version/record.js';
+import { forgottenAgeMs, graceAgeMs, type AgeSettings } from './forgotten-age.js';
+
+/**
+ * The times up to which a slot's tombstones are purged, or 0. The higher one is the slot's purge
+ * watermark, up to which all owners are complete. See ADR 0009.
+ */
+export interface CutOffs {
+  /** In version time. */
+  readonly deletedMs: number;
+  /** Both version time and the wall clocks have passed it. */
+  readonly expiredMs: number;
+}
+
+export const NO_CUT_OFFS: CutOffs = { deletedMs: 0, expiredMs: 0 };
+
+const TWIN = 2 ** 31;
+
+/**
+ * Expired values have their cut-offs and index entries under this id, apart from the namespace's
+ * deletes. No namespace has it, because an id is an epoch.
+ */
+export function expiredTwin(namespace: number): number {
+  return namespace + TWIN;
+}
+
+/** Returns the namespace of an id that may be an `expiredTwin`. */
+export function withoutTwin(id: number): number {
+  return id % TWIN;
+}
+
+/** Returns the time from which an expired value's age counts. */
+export function endedMs({
+  version,
+  expiresAtMs = 0,
+}: Pick<RecordHead, 'version' | 'expiresAtMs'>): number {
+  return Math.max(version.ms, expiresAtMs);
+}
+
+/**
+ * Whether a record counts as absent, because an owner may have purged it. That includes an expired
+ * value which this replica has not swept yet.
+ */
+export function isPurgeable(
+  record: Pick<RecordHead, 'version' | 'tombstone' | 'expiresAtMs'>,
+  { deletedMs, expiredMs }: CutOffs,
+): boolean {
+  if (record.expiresAtMs === undefined || expiredMs === 0)
+    return record.tombstone && record.version.ms <= deletedMs;
+  // The delete cut-off is the higher one only after the clocks were set back.
+  return endedMs(record) <= (record.tombstone ? Math.max(deletedMs, expiredMs) : expiredMs);
+}
+
+type PurgedNamespace = Pick<
+  Namespace,
+  'mode' | 'graceMs' | 'changesMs' | 'restore' | 'cancelledRestoreMs'
+>;
+
+/** Returns the grace period in force for a namespace. */
+export function graceOf(
+  settings: Pick<AgeSettings, 'graceMs'>,
+  namespace: Pick<Namespace, 'graceMs'>,
+): number {
+  return namespace.graceMs ?? settings.graceMs;
+}
+
+/**
+ * Returns the ages at which a namespace's deletes and expired values may be purged. The second is
+ * undefined if expired values count as deletes.
+ */
+export function purgeAges(
+  settings: AgeSettings,
+  namespace: PurgedNamespace,
+): { readonly deletedMs: number; readonly expiredMs: number | undefined } {
+  const lowestMs = forgottenAgeMs(settings);
+  const deletedMs = Math.max(lowestMs, graceAgeMs(settings, namespace.graceMs));
+  if (settings.earlyPurgeSinceMs === undefined || namespace.mode === 'siblings')
+    return { deletedMs, expiredMs: undefined };
+  // A feed reads an expiry's version from the tombstone.
+  return { deletedMs, expiredMs: Math.min(deletedMs, lowestMs + (namespace.changesMs ?? 0)) };
+}
+
+/** Returns the highest cut-offs that a namespace allows when a node's clocks show these times. */
+export function highestCutOffs(
+  settings: AgeSettings,
+  namespace: PurgedNamespace,
+  { versionMs, wallMs }: { readonly versionMs: number; readonly wallMs: number },
+): CutOffs {
+  const ages = purgeAges(settings, namespace);
+  const limitMs = watermarkLimitMs(namespace);
+  const capped = (ms: number): number => Math.max(0, Math.floor(Math.min(ms, limitMs)));
+  const deletedMs = capped(versionMs - ages.deletedMs);
+  if (ages.expiredMs === undefined) return { deletedMs, expiredMs: 0 };
+  const nowMs = Math.min(versionMs, wallMs);
+  // A cancelled restore can be resumed within the grace period.
+  const { cancelledRestoreMs = Infinity } = namespace;
+  const heldMs = cancelledRestoreMs > nowMs - ages.deletedMs ? cancelledRestoreMs - 1 : Infinity;
+  return { deletedMs, expiredMs: capped(Math.min(nowMs - ages.expiredMs, heldMs)) };
+}

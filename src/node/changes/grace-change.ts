@@ -1,0 +1,39 @@
+import type { Namespace } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterView } from '../../core/metadata/cluster-view.js';
+import { settingRefused } from '../../core/metadata/setting-changes.js';
+import { namesText } from '../../stdx/wording.js';
+
+/** A change of the cluster's grace period, or of one namespace's. */
+interface GraceChange {
+  readonly namespaces: readonly Namespace[];
+  readonly fromMs: number;
+  readonly toMs: number;
+}
+
+/**
+ * Refuses a change that is unsafe while the nodes in `away` keep the former grace period.
+ * @throws KvError KV_SETTING_REFUSED
+ */
+export function checkGraceChange(
+  view: ClusterView,
+  away: readonly string[],
+  { namespaces, fromMs, toMs }: GraceChange,
+): void {
+  if (toMs < fromMs)
+    refuseAway(
+      away,
+      'may hold hints that would revive deleted keys under a shorter tombstone-grace',
+    );
+  // Only all owners of a range together can purge.
+  if (toMs > fromMs && namespaces.some((one) => view.ownersOf(one, 0).read.length <= away.length))
+    refuseAway(away, 'could go on purging by the former tombstone-grace');
+}
+
+/** @throws KvError KV_SETTING_REFUSED if any node is away */
+export function refuseAway(away: readonly string[], risk: string): void {
+  if (away.length === 0) return;
+  throw settingRefused(
+    `${namesText(away)} did not confirm the current settings, and ${risk}: start or remove ${away.length === 1 ? 'it' : 'them'} first`,
+    'kv status',
+  );
+}

@@ -1,0 +1,260 @@
+import { describe, expect, it } from 'vitest';
+import type { NamespaceSpec } from '../../../src/core/metadata/cluster-metadata.js';
+import type { OptionEdits } from '../../../src/core/metadata/namespace-options.js';
+import { newOptions } from '../../../src/core/metadata/namespaces.js';
+import { ballotAt } from '../../../src/core/serial/paxos-rules.js';
+import { decodeStateKey, STATE_KEYS, STATE_KIND } from '../../../src/core/serial/state-format.js';
+import { DEFAULT_SETTINGS, NEW_CLUSTER_SETTINGS } from '../../../src/core/settings.js';
+import { formatVersion } from '../../../src/core/version/version.js';
+import { utf8Encode } from '../../../src/stdx/bytes.js';
+import { SHARD_FOLDER, TOMBSTONE_ENTRIES, WATERMARKS } from '../../../src/store/api/format.js';
+import { withLittleUpkeep, type NodeOperation } from '../../support/cluster/booted-cluster.js';
+import { ChangingCluster, KEYS } from '../../support/cluster/changing-cluster.js';
+import { olderNodes } from '../../support/cluster/older-node.js';
+
+const WINDOW_MS = 20_000;
+const TTL_MS = 1_000;
+/** The promise, from a value's expiry to its purge. */
+const BOUND_MS = 2 * WINDOW_MS + 60_000;
+const REFUSED = { code: 'KV_SETTING_REFUSED' };
+
+let cluster: ChangingCluster;
+
+/** No regular repair runs in these tests, and no operator asks for one. */
+async function boot(size: number, settings = NEW_CLUSTER_SETTINGS): Promise<void> {
+  cluster = await ChangingCluster.of(size, 1, (one) => {
+    withLittleUpkeep(one);
+    one.settings = { ...settings, hintWindowMs: WINDOW_MS };
+  });
+}
+
+const admin = () => cluster.at('n1').node.admin;
+const run = (operation: NodeOperation) => cluster.execute('n1', operation);
+const putExpiring = (key: string, namespace = 'default') =>
+  run({ kind: 'put', key, namespace, value: 'ending', ttlMs: TTL_MS, level: '' });
+const holders = (key: string) =>
+  cluster.machines().flatMap(({ name }) => (cluster.keysOn(name).includes(key) ? name : []));
+const pass = (ms: number) => cluster.scheduler.advance(ms);
+const versionAgo = (ms: number) => ballotAt(Math.floor(cluster.machine('n1').clock.wallMs()) - ms);
+const set = (values: Record<string, string>, finishesUpgrade = false) =>
+  cluster.run(admin().settings.call({ values, dryRun: false, finishesUpgrade }, 5_000));
+const alter = (name: string, edits: OptionEdits) =>
+  cluster.run(admin().namespaces.change({ action: 'alter', name, ...edits }, 5_000));
+
+async function create(name: string, mode: NamespaceSpec['mode'], edits: OptionEdits = {}) {
+  const namespace = { name, mode, replication: undefined, ...newOptions(mode, edits) };
+  await cluster.run(admin().namespaces.change({ action: 'create', namespace }, 5_000));
+}
+
+async function untilPurged(key: string, limitMs = BOUND_MS): Promise<void> {
+  for (let leftMs = limitMs; leftMs > 0 && holders(key).length > 0; leftMs -= 1_000)
+    await pass(1_000);
+  expect(holders(key)).toEqual([]);
+}
+
+function headsOn(name: string): number {
+  const keys = cluster.machine(name).disk.keys(SHARD_FOLDER, STATE_KEYS);
+  return keys.filter((key) => decodeStateKey(key)?.kind === STATE_KIND.head).length;
+}
+
+describe('an expired value', () => {
+  it('leaves nothing after a hint window, while deletes and siblings keep the grace', async () => {
+    await boot(3);
+    await create('serial', 'serial');
+    await create('siblings', 'siblings');
+    await create('fed', 'lww', { changesMs: 120_000 });
+    await run({ kind: 'delete', key: 'deleted' });
+    for (const name of ['default', 'serial', 'siblings', 'fed']) await putExpiring(name, name);
+    await pass(TTL_MS + WINDOW_MS);
+    expect(holders('default')).toHaveLength(3);
+    await pass(BOUND_MS - WINDOW_MS);
+    expect([...holders('default'), ...holders('serial')]).toEqual([]);
+    expect(['n1', 'n2', 'n3'].map(headsOn)).toEqual([0, 0, 0]);
+    for (const key of ['deleted', 'siblings', 'fed', ...KEYS]) expect(holders(key)).toHaveLength(3);
+    expect(await run({ kind: 'get', key: 'deleted' })).toHaveProperty('version.ms');
+    expect(await run({ kind: 'get', key: 'fed', namespace: 'fed' })).toHaveProperty('version.ms');
+    await untilPurged('fed', 120_000);
+    expect(cluster.machine('n1').disk.keys(SHARD_FOLDER, TOMBSTONE_ENTRIES)).toHaveLength(2);
+  });
+
+  it('waits for an owner that missed it, whose older value then stays gone', async () => {
+    await boot(3);
+    await cluster.lose('n3');
+    await putExpiring('k1');
+    await pass(BOUND_MS);
+    expect(holders('k1')).toHaveLength(3);
+    await cluster.start('n3');
+    await untilPurged('k1');
+    expect(await cluster.get('n3', 'k1', 'all')).toBeUndefined();
+  });
+
+  it('is purged without a read of the kept deletes, which a new owner still gets', async () => {
+    await boot(3);
+    const deleted = Array.from({ length: 300 }, (_, i) => `d${i}`);
+    for (const key of deleted) await run({ kind: 'delete', key });
+    const entriesRead = () => cluster.at('n1').metrics.value('kv_node_repair_read_entries_total');
+    await putExpiring('first');
+    await untilPurged('first');
+    const before = entriesRead();
+    for (const key of KEYS) await putExpiring(key);
+    await pass(BOUND_MS);
+    expect(cluster.keysOn('n1')).toEqual(deleted.toSorted());
+    expect(entriesRead() - before).toBeGreaterThanOrEqual(KEYS.length);
+    // Each repair would read them twice.
+    expect(entriesRead() - before).toBeLessThan(2 * deleted.length);
+    await cluster.join('n4');
+    await cluster.change('n1', { action: 'leave', node: 'n3' });
+    await cluster.change('n1', { action: 'commit' });
+    await cluster.planEnds();
+    expect(cluster.keysOn('n4')).toEqual(deleted.toSorted());
+  });
+
+  it('is not undone by an old hint or write on an owner without a watermark', async () => {
+    await boot(4);
+    const key = cluster.keyWhere('n1', (replicas) => !replicas.includes('n4'));
+    await set({ 'hint-window': '50s' });
+    await pass(100_000);
+    // The hint is younger than the window when it is replayed, but its version is not.
+    const version = versionAgo(65_000);
+    await cluster.lose('n3');
+    await cluster.run(cluster.at('n4').node.admin.hints('pause', 'n3'));
+    await cluster.execute('n4', { kind: 'put', key: `{${key}}old`, version: versionAgo(60_000) });
+    await pass(15_000);
+    const { disk } = cluster.machine('n3');
+    for (const one of disk.keys(SHARD_FOLDER, WATERMARKS))
+      disk.damage(SHARD_FOLDER, one, () => undefined);
+    await cluster.start('n3');
+    await cluster.run(cluster.at('n4').node.admin.hints('resume', 'n3'));
+    await pass(5_000);
+    const { metrics } = cluster.at('n4');
+    expect(metrics.value('kv_node_hints_expired_total')).toBe(1);
+    const late = cluster.execute('n3', { kind: 'put', key: 'late', version, level: 'one' });
+    await expect(late).rejects.toMatchObject({ code: 'KV_SUPERSEDED' });
+  });
+});
+
+it('a write that would exist only as a hint needs a version that outlasts the hint', async () => {
+  await boot(4);
+  const key = cluster.keyWhere('n1', (replicas) => !replicas.includes('n1'));
+  for (const name of ['n2', 'n3', 'n4']) await cluster.lose(name);
+  const put = (ageMs: number) =>
+    run({ kind: 'put', key, version: versionAgo(ageMs), level: 'any' });
+  await expect(put(30_000)).rejects.toMatchObject({ code: 'KV_SUPERSEDED' });
+  await expect(put(10_000)).resolves.toMatchObject({ kind: 'written' });
+});
+
+it('a lone machine decides serial writes after an outage that outlasts the hint window', async () => {
+  cluster = await ChangingCluster.of(3, 1, (one) => {
+    withLittleUpkeep(one);
+    one.settings = { ...NEW_CLUSTER_SETTINGS, hintWindowMs: WINDOW_MS };
+    one.locationOf = (name) => ({ host: name === 'n3' ? 'b' : 'a', rack: 'rack1', dc: 'dc1' });
+  });
+  await create('serial', 'serial');
+  for (const name of ['n1', 'n2', 'n3']) cluster.kill(name);
+  await pass(3_600_000);
+  for (const name of ['n1', 'n2']) cluster.launch(name);
+  await pass(15_000);
+  const about = { key: 'k', namespace: 'serial', level: '' };
+  const { version } = await run({ kind: 'put', value: 'alone', ...about });
+  expect(version?.ms).toBeLessThan(versionAgo(3_000_000).ms);
+  await cluster.start('n3');
+  await pass(5_000);
+  await putExpiring('later', 'serial');
+  await untilPurged('later', 2 * BOUND_MS);
+  expect(await run({ kind: 'get', ...about })).toMatchObject({ found: true });
+});
+
+it('a cancelled restore holds the purge back, so that it can be resumed', async () => {
+  await boot(3);
+  const version = versionAgo(0);
+  const restore = { backup: '20260101-000000-abcd', version: formatVersion(version), workers: 1 };
+  const step = (name: 'begin' | 'abandon') =>
+    cluster.run(
+      cluster
+        .at('n1')
+        .node.restore.change(
+          { step: name, namespaceIds: [1], worker: 1, epoch: 0, ...restore },
+          5_000,
+        ),
+    );
+  await step('begin');
+  await step('abandon');
+  await putExpiring('ended');
+  await pass(BOUND_MS);
+  await step('begin');
+  const { node } = cluster.at('n1');
+  const records = ['ended', 'restored'].map((key) => ({
+    key: utf8Encode(key),
+    value: utf8Encode('v'),
+    sibling: 0,
+  }));
+  const batch = { clusterId: node.clusterId(), namespaceId: 1, version, records };
+  await cluster.run(node.restore.load(batch, 5_000));
+  expect(await cluster.get('n1', 'restored')).toBe('v');
+  expect(await cluster.get('n1', 'ended')).toBeUndefined();
+  await step('abandon');
+  await alter('default', { graceMs: 60_000 });
+  await untilPurged('ended');
+  await alter('default', { graceMs: 'default' });
+  await expect(step('begin')).rejects.toMatchObject({ code: 'KV_RESTORE_REFUSED' });
+});
+
+describe('an upgraded cluster', () => {
+  it('purges early only once its upgrade is finished, also what had expired before', async () => {
+    await boot(3, DEFAULT_SETTINGS);
+    await putExpiring('before');
+    await pass(BOUND_MS);
+    expect(holders('before')).toHaveLength(3);
+    expect(cluster.view('n1').metadata.minFormat).toBeLessThanOrEqual(10);
+    await expect(alter('default', { graceMs: 60_000 })).rejects.toMatchObject(REFUSED);
+    await set({}, true);
+    expect(cluster.view('n1').metadata.minFormat).toBe(11);
+    await putExpiring('after');
+    await untilPurged('after', 60_000 + BOUND_MS);
+    await cluster.run(admin().repair({ action: 'start', scope: {} }));
+    await untilPurged('before');
+  });
+
+  it('cannot finish while a node is down or older', async () => {
+    await boot(3, DEFAULT_SETTINGS);
+    await cluster.lose('n3');
+    await expect(set({}, true)).rejects.toMatchObject(REFUSED);
+    cluster.observer = olderNodes(new Map([['n3', { wireMin: 1, wireMax: 1, format: 10 }]]));
+    await cluster.start('n3');
+    await cluster.until(() => cluster.sees('n1', 'n3') === 'up');
+    await expect(set({}, true)).rejects.toMatchObject({ code: 'KV_PLAN_REFUSED' });
+  });
+});
+
+describe("a namespace's own grace", () => {
+  it('purges its deletes and siblings, and no others', async () => {
+    await boot(3);
+    await create('queue', 'lww', { graceMs: 60_000 });
+    await create('carts', 'siblings', { graceMs: 60_000 });
+    for (const namespace of ['default', 'queue'])
+      await run({ kind: 'delete', key: namespace, namespace });
+    await putExpiring('carts', 'carts');
+    await pass(60_000);
+    for (const key of ['queue', 'carts']) expect(holders(key)).toHaveLength(3);
+    for (const key of ['queue', 'carts']) await untilPurged(key, 2 * WINDOW_MS);
+    expect(holders('default')).toHaveLength(3);
+  });
+
+  it("has the checks of the cluster's", async () => {
+    await boot(3);
+    await set({ 'hint-window': '2m' });
+    await expect(create('short', 'lww', { graceMs: 120_000 })).rejects.toMatchObject(REFUSED);
+    const tooLong = alter('default', { graceMs: 400 * 86_400_000 });
+    await expect(tooLong).rejects.toMatchObject({ code: 'KV_USAGE' });
+    await alter('default', { graceMs: 600_000, changesMs: 300_000 });
+    await expect(set({ 'hint-window': '10m' })).rejects.toThrow('the tombstone-grace of default');
+    await expect(alter('default', { graceMs: 200_000 })).rejects.toThrow('shorten the feed first');
+    await set({ 'tombstone-grace': '3m' });
+    await expect(alter('default', { graceMs: 'default' })).rejects.toThrow(
+      'shorten the feed first',
+    );
+    await cluster.lose('n3');
+    await expect(alter('default', { graceMs: 400_000 })).rejects.toThrow('n3 did not confirm');
+    await alter('default', { graceMs: 900_000 });
+  });
+});
