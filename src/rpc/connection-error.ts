@@ -2,7 +2,7 @@ import { status as codes, type StatusObject } from '@grpc/grpc-js';
 import type { ErrorReason } from '../core/error-reasons.js';
 import { KvError } from '../core/errors.js';
 import { tlsRequiredAt } from '../core/security/tls-required.js';
-import { formatAddress } from '../stdx/address.js';
+import { formatAddress, type Address } from '../stdx/address.js';
 import { decodeError, ERROR_TRAILER } from './wire/error-message.js';
 
 /** Maps gRPC dial errors to readable text and a reason. */
@@ -32,7 +32,7 @@ const NOT_HTTP2 = /Protocol error|bad client magic|HTTP\/1/i;
  * KV_NOT_A_KV_NODE if the server does not speak gRPC or lacks the service.
  */
 export function connectionError(
-  target: { readonly host: string; readonly port: number },
+  target: Address,
   { code, details, metadata }: StatusObject,
 ): KvError {
   const trailer = metadata.get(ERROR_TRAILER)[0];
@@ -82,11 +82,7 @@ const NEVER_SENT =
  * executed.
  * @param reached whether the node was connected when the call ended
  */
-export function mutationError(
-  target: { readonly host: string; readonly port: number },
-  status: StatusObject,
-  reached: boolean,
-): KvError {
+export function mutationError(target: Address, status: StatusObject, reached: boolean): KvError {
   const failure = connectionError(target, status);
   const { code, details } = status;
   const hasReplied = hasServerError(status) || failure.code !== 'KV_UNREACHABLE';

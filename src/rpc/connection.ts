@@ -14,7 +14,7 @@ import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { NoResponse } from '../core/no-response.js';
 import type { Clock, Timer } from '../env/clock.js';
-import { formatAddress } from '../stdx/address.js';
+import { formatAddress, type Address } from '../stdx/address.js';
 import { NOTICE_HEADER, setClaim, type RoutedMethod } from './caller-header.js';
 import { CHANNEL_OPTIONS } from './channel-options.js';
 import {
@@ -36,10 +36,7 @@ import { pingRarelyWhileIdle, shareKeepaliveTimers } from './grpc-internals/idle
 import type { ResponseParts } from './response-parts.js';
 
 /** A listener's address. */
-export interface Target {
-  readonly host: string;
-  readonly port: number;
-}
+export type Target = Address;
 
 /** A stream of frames that are encoded and decoded elsewhere. */
 export type FrameCall = ClientDuplexStream<Buffer, Buffer>;

@@ -1,11 +1,10 @@
-/** Formats `host:port`, with brackets around an IPv6 address, so that it can be parsed again. */
-export function formatAddress({
-  host,
-  port,
-}: {
+export interface Address {
   readonly host: string;
   readonly port: number;
-}): string {
+}
+
+/** Formats `host:port`, with brackets around an IPv6 address, so that it can be parsed again. */
+export function formatAddress({ host, port }: Address): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 }
 

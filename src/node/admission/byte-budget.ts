@@ -37,7 +37,7 @@ export class ByteBudget {
    * reservation once. An unused budget admits one request of any size.
    */
   admit(sizeBytes: number): boolean {
-    if (!this.#fits(sizeBytes)) return false;
+    if (this.#usedBytes > 0 && this.#usedBytes + sizeBytes > this.#limitBytes) return false;
     if (this.#parent?.admit(sizeBytes) === false) return false;
     this.#usedBytes += sizeBytes;
     return true;
@@ -56,9 +56,5 @@ export class ByteBudget {
       'KV_OVERLOADED',
       `overloaded: ${what} has ${formatSize(this.#usedBytes)} of requests in flight, the limit is ${formatSize(this.#limitBytes)}; slow down and retry`,
     );
-  }
-
-  #fits(sizeBytes: number): boolean {
-    return this.#usedBytes === 0 || this.#usedBytes + sizeBytes <= this.#limitBytes;
   }
 }
