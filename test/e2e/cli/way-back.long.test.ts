@@ -1,6 +1,7 @@
 import { afterAll, expect, it, onTestFinished } from 'vitest';
 import { connect } from '../../../src/cli/connect.js';
-import { startNode } from '../../support/processes/real-node.js';
+import { earlierBuild, LAST_RELEASE, RELEASES } from '../../support/processes/earlier-build.js';
+import { startNode, startOtherBuild } from '../../support/processes/real-node.js';
 import { TerminalSession } from '../../support/processes/terminal-session.js';
 import { WarmStage } from '../../support/processes/warm-stage.js';
 
@@ -16,7 +17,10 @@ const LIMIT = {
 } as const;
 
 it('a command says that it ends the way back before it does, and only then', async () => {
-  const n1 = await startNode(stage, 'n1', ['--init']);
+  // A cluster that this release creates has no way back.
+  const launcher = await earlierBuild(RELEASES[LAST_RELEASE]);
+  await (await startOtherBuild(stage, 'n1', { launcher, flags: ['--init'] })).process.stop();
+  const n1 = await startNode(stage, 'n1');
   const n2 = await startNode(stage, 'n2', ['--join', n1.ready.listen]);
   const kv = (line: string) => stage.json([...line.split(' '), '-e', n1.ready.listen]);
   const downgrade = (release: string, possible: string) => ({
@@ -63,4 +67,22 @@ it('a command says that it ends the way back before it does, and only then', asy
   const { result } = (await kv('cluster upgrade')).document;
   expect(result).toMatchObject(downgrade('0.2.0', 'no'));
   expect(result).toMatchObject(downgrade('0.3.0', 'yes'));
+
+  const shorter = 'namespace alter default --tombstone-grace 4h';
+  expect(await kv(shorter)).toMatchObject({ code: 6 });
+  const unfinished = await stage.command(['cluster', 'upgrade', '-e', n1.ready.listen]);
+  expect(unfinished.stdout).toContain('kv cluster upgrade --finish');
+  const finished = { result: { formatInUse: 11, ...downgrade('0.8.0', 'no') } };
+  for (const warnings of [[{ code: 'KV_NO_WAY_BACK' }], []])
+    expect((await kv('cluster upgrade --finish')).document).toMatchObject({
+      warnings,
+      ...finished,
+    });
+  expect((await kv(shorter)).document).toMatchObject({
+    result: { namespace: { graceMs: 4 * 3_600_000 } },
+    warnings: [{ code: 'KV_SETTING_DELETES' }],
+  });
+  const reset = await kv('namespace alter default --tombstone-grace default');
+  expect(reset.document).toMatchObject({ warnings: [] });
+  expect(reset.document).not.toHaveProperty('result.namespace.graceMs');
 });

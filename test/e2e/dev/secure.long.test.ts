@@ -64,7 +64,7 @@ describe('the local cluster', () => {
     expect(unconfirmed.stderr).toMatch(/running\s+routers:\s+router\b/);
     expect(await revoke('ruoter')).toMatchObject({
       result: { router: 'ruoter', running: false },
-      warnings: [{ code: 'KV_ROUTER_NOT_RUNNING' }, { code: 'KV_NO_WAY_BACK' }],
+      warnings: [{ code: 'KV_ROUTER_NOT_RUNNING' }],
     });
     expect(await revoke('router')).toMatchObject({ result: { running: true }, warnings: [] });
   });

@@ -96,6 +96,7 @@ const ROWS: readonly Row[] = [
   ),
   ['Admin/Settings', USERS],
   ['Admin/Settings', OPERATORS, { values: { 'latency-target': '10ms' } }],
+  ['Admin/Settings', OPERATORS, { finishesUpgrade: true }],
   ['Admin/ChangeTopology', OPERATORS, ORDERS],
   ['Admin/Drain', OPERATORS],
   ['Admin/Forward', OPERATORS, { method: 'FromALaterRelease' }],
