@@ -16,6 +16,9 @@ export interface HintWaitParts extends ContextParts<'ownId' | 'clock' | 'metadat
   readonly hintTraffic: HintTraffic;
 }
 
+/** With this, the default hint window allows the whole `hintWaitMs`. */
+const WAITS_PER_WINDOW = 18;
+
 /** A period in which hints for one target were on their way whenever a repair asked. */
 interface Wait {
   readonly sinceMs: number;
@@ -55,6 +58,13 @@ export class HintWait {
     const isSame = known !== undefined && nowMs - known.requestedMs < REPAIR_LIMITS.hintWaitMs;
     const sinceMs = isSame ? known.sinceMs : nowMs;
     this.#waits.set(target, { sinceMs, requestedMs: nowMs });
-    return nowMs - sinceMs < REPAIR_LIMITS.hintWaitMs;
+    return nowMs - sinceMs < this.#maxWaitMs();
+  }
+
+  /** A waiting repair delays the purges behind it, which are due every half hint window. */
+  #maxWaitMs(): number {
+    const settings = this.#parts.metadata.current()?.metadata.settings;
+    if (settings?.earlyPurgeSinceMs === undefined) return REPAIR_LIMITS.hintWaitMs;
+    return Math.min(REPAIR_LIMITS.hintWaitMs, settings.hintWindowMs / WAITS_PER_WINDOW);
   }
 }

@@ -2,9 +2,12 @@ import { describe, expect, it } from 'vitest';
 import type { NamespaceSpec } from '../../../src/core/metadata/cluster-metadata.js';
 import type { OptionEdits } from '../../../src/core/metadata/namespace-options.js';
 import { newOptions } from '../../../src/core/metadata/namespaces.js';
+import { tokenOf } from '../../../src/core/ring/token.js';
 import { ballotAt } from '../../../src/core/serial/paxos-rules.js';
 import { decodeStateKey, STATE_KEYS, STATE_KIND } from '../../../src/core/serial/state-format.js';
 import { DEFAULT_SETTINGS, NEW_CLUSTER_SETTINGS } from '../../../src/core/settings.js';
+import { encodeDataKey } from '../../../src/core/version/data-key.js';
+import { encodeRecord } from '../../../src/core/version/record-codec.js';
 import { formatVersion } from '../../../src/core/version/version.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { SHARD_FOLDER, TOMBSTONE_ENTRIES, WATERMARKS } from '../../../src/store/api/format.js';
@@ -86,6 +89,25 @@ describe('an expired value', () => {
     await cluster.start('n3');
     await untilPurged('k1');
     expect(await cluster.get('n3', 'k1', 'all')).toBeUndefined();
+  });
+
+  it('is purged on time beside a steady trickle of hints', async () => {
+    await boot(3);
+    const { nodeId } = cluster.at('n3').node;
+    await putExpiring('ended');
+    for (let i = 0; i < BOUND_MS / 1_000; i++) {
+      // Only n3 gets each write, so the hashes differ too.
+      const dataKey = {
+        namespace: 1,
+        key: utf8Encode(`t${i}`),
+        token: tokenOf(utf8Encode(`t${i}`)),
+      };
+      const content = { version: versionAgo(0), tombstone: false, value: utf8Encode('v') };
+      const record = encodeRecord(encodeDataKey(dataKey), content);
+      cluster.at('n1').node.hints.keep({ targets: [nodeId], record, ...dataKey });
+      await pass(1_000);
+    }
+    expect(holders('ended')).toEqual([]);
   });
 
   it('is purged without a read of the kept deletes, which a new owner still gets', async () => {
