@@ -488,6 +488,8 @@ tests:
         values: 1x89 stale
       - series: 'kv_alerts{instance="n1", code="KV_BACKLOG_GROWING", severity="warn"}'
         values: 1x89 stale
+      - series: 'kv_alerts{instance="n1", code="KV_TOMBSTONES_PILE_UP", severity="warn"}'
+        values: 1x89 stale
       - series: 'kv_alerts{instance="n1", code="KV_BACKUP_FAILED", severity="warn"}'
         values: 1x89 stale
       - series: 'kv_alerts{instance="n1", code="KV_BACKUP_OVERDUE", severity="warn"}'
@@ -528,6 +530,7 @@ tests:
           - { labels: '{alertname="KvHotKey", code="KV_HOT_KEY"}', value: 1 }
           - { labels: '{alertname="KvScrubLate", code="KV_SCRUB_LATE"}', value: 1 }
           - { labels: '{alertname="KvBacklogGrowing", code="KV_BACKLOG_GROWING"}', value: 1 }
+          - { labels: '{alertname="KvTombstonesPileUp", code="KV_TOMBSTONES_PILE_UP"}', value: 1 }
           - { labels: '{alertname="KvBackupFailing", code="KV_BACKUP_FAILED"}', value: 1 }
           - { labels: '{alertname="KvBackupFailing", code="KV_BACKUP_OVERDUE"}', value: 1 }
           - {

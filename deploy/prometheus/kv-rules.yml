@@ -410,6 +410,15 @@ groups:
           description: *any
           runbook_url: docs/reference/incidents.md#a-backlog-grows
 
+      - alert: KvTombstonesPileUp
+        expr: sum by (cluster, code) (cluster:kv_alerts:any{code="KV_TOMBSTONES_PILE_UP"})
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: Tombstones take more space than the live data in {{ $labels.cluster }}
+          description: *any
+          runbook_url: docs/reference/incidents.md#tombstones-pile-up
+
       - alert: KvClientLimit
         expr: sum by (cluster, code) (cluster:kv_alerts:any{code="KV_CLIENT_LIMIT"})
         for: 15m

@@ -157,6 +157,12 @@ export const ALERTS = {
     // Every replica is available, and the backlog may last as long as the load.
     degrades: 'never',
   },
+  KV_TOMBSTONES_PILE_UP: {
+    means: "A node's tombstones take more space than its live data, and over a tenth of its disk.",
+    next: 'Remove the obstacle that the alert names; `kv storage tombstones` has the details.',
+    // Every replica is available, and a disk that fills has its own alerts.
+    degrades: 'never',
+  },
   KV_SCRUB_LATE: {
     means:
       "A node's check of all records for corruption has overrun its --scrub-interval by a quarter.",

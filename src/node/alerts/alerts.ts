@@ -41,6 +41,7 @@ import { diskAlerts } from './disk-alerts.js';
 import { healingAlerts } from './healing-status.js';
 import { hintAlerts } from './hint-alerts.js';
 import { reachAlerts } from './reach-alerts.js';
+import { tombstoneAlerts } from './tombstone-alerts.js';
 import { voterAlerts } from './voter-alerts.js';
 
 /** Returns the active alerts, most severe first. */
@@ -62,6 +63,7 @@ export function* alertsOf(
     ...first,
     ...clusterAlerts(context, nodes),
     ...rackAlerts(context.view.metadata, nodes),
+    ...tombstoneAlerts(context.view.metadata, nodes, context.atMs),
     ...hotKeyAlerts(reports),
     ...latencyAlerts(reports, nodes, context.view.metadata.settings),
     ...backupAlerts(context.view.metadata, context.atMs),

@@ -45,6 +45,21 @@ it('the storage views tell expired values from deletes, and give their true shar
   expect(namespaces).toMatchObject([{ tombstones: 3, isCounted: true, ...tombstones }]);
 });
 
+it('the status warns when tombstones take a tenth of a disk', async () => {
+  const cluster = await ScanCluster.of(1, 1, (one) => {
+    one.startOptions = { ...one.startOptions, countsKeys: true, diskReserveBytes: 0 };
+  });
+  const kv = cluster.via('n1');
+  const piles = async (): Promise<readonly object[]> =>
+    (await cluster.run(kv.status())).alerts.filter(({ code }) => code === 'KV_TOMBSTONES_PILE_UP');
+  await cluster.run(kv.deleteMany(keysOf(200).map((key) => key.padEnd(2000, '.'))));
+  expect(await piles()).toEqual([]);
+  cluster.machine('n1').disk.setFreeBytes(8_000_000);
+  await cluster.scheduler.advance(15_000);
+  const message = expect.stringMatching(/namespace default .*200 deletes.*grace/) as string;
+  expect(await piles()).toMatchObject([{ node: 'n1', message }]);
+});
+
 it('a killed node knows its counts at once, also after it has rebuilt its index', async () => {
   const cluster = await ScanCluster.of(1, 1, (one) => {
     one.startOptions = { ...one.startOptions, countsKeys: true };
