@@ -4,6 +4,7 @@ import { posix, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { writeLicences } from './bundle-licences.mjs';
+import { publishTypes } from './publish-types.mjs';
 
 /**
  * Writes the library as CommonJS into `commonjs/` of the given dist/ folder, where the compiler has
@@ -11,7 +12,7 @@ import { writeLicences } from './bundle-licences.mjs';
  *
  * Node.js and bundlers load the ES modules even for `require`, so that a program has one copy of each
  * class. This form is for loaders that cannot, such as Jest's. Jest also fakes `process.nextTick`,
- * which would stop gRPC, so the bundle contains gRPC and gives it the real timers.
+ * which would stop gRPC, so the bundle contains gRPC and gives it the real timers and globals.
  *
  * The bundle is also all the code of the package kv-client, so it requires nothing and loads quickly.
  */
@@ -25,14 +26,19 @@ const entries = Object.values(exports).flatMap(
 );
 
 const TIMERS = 'setTimeout, clearTimeout, setInterval, clearInterval, setImmediate';
-const realTimers = {
-  name: 'real-timers',
+/** Under Jest, jsdom hides or replaces these. */
+const CLASSES = 'TextEncoder, TextDecoder, AbortController';
+const realGlobals = {
+  name: 'real-globals',
   setup({ onLoad, onResolve }) {
-    onResolve({ filter: /^real-timers$/ }, ({ path }) => ({ path, namespace: 'timers' }));
-    onLoad({ filter: /.*/, namespace: 'timers' }, () => ({
-      contents: `import { realTime } from './src/rpc/real-time.ts';
+    onResolve({ filter: /^real-globals$/ }, ({ path }) => ({ path, namespace: 'globals' }));
+    onLoad({ filter: /.*/, namespace: 'globals' }, () => ({
+      contents: `import { runInThisContext } from 'node:vm';
+        import { realTime } from './src/rpc/real-time.ts';
         const { ${TIMERS}, nextTick } = realTime;
-        export { ${TIMERS}, nextTick as 'process.nextTick' };`,
+        const real = runInThisContext('globalThis');
+        const { ${CLASSES} } = real;
+        export { ${TIMERS}, ${CLASSES}, nextTick as 'process.nextTick', real as globalThis };`,
       resolveDir: root,
     }));
   },
@@ -72,7 +78,7 @@ const builtins = {
         : undefined,
     );
     onLoad({ filter: /.*/, namespace: 'builtin' }, ({ path }) => ({
-      contents: `const load = () => process.getBuiltinModule('${path}');
+      contents: `const load = () => loadBuiltin('${path}');
         module.exports = ${FOR_QUICK_START[path] ?? 'load()'};`,
     }));
   },
@@ -86,8 +92,12 @@ const { metafile } = await build({
   },
   outfile,
   bundle: true,
-  inject: ['real-timers'],
-  plugins: [realTimers, clientOnly, builtins],
+  inject: ['real-globals'],
+  plugins: [realGlobals, clientOnly, builtins],
+  // Node.js 22.2 lacks the first, and earlier releases of kv ran there.
+  banner: {
+    js: `var loadBuiltin = process.getBuiltinModule ?? Reflect.get(module, 'require').bind(module);`,
+  },
   format: 'cjs',
   platform: 'node',
   target: 'node20.19',
@@ -99,7 +109,10 @@ const { metafile } = await build({
   logLevel: 'warning',
   metafile: true,
 });
+// `lineLimit` continues strings with a backslash. Rollup indents such lines, which changes the strings.
+writeFileSync(outfile, readFileSync(outfile, 'utf8').replace(/(?<!\\)((?:\\\\)*)\\\n/g, '$1'));
 writeLicences(outfile, metafile);
+publishTypes(resolve(dist, 'commonjs'), entries);
 writeFileSync(resolve(dist, 'commonjs/package.json'), '{ "type": "commonjs" }\n');
 
 for (const entry of entries) {

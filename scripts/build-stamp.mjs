@@ -19,6 +19,7 @@ const BUILDERS = [
   'scripts/bundle-commands.mjs',
   'scripts/bundle-licences.mjs',
   'scripts/ink-patches.mjs',
+  'scripts/publish-types.mjs',
   'scripts/write-manifest.mjs',
 ];
 const INPUTS = [

@@ -57,7 +57,8 @@ function writeEntries() {
 function copyDeclarations(path) {
   if (declarations.has(path)) return;
   declarations.add(path);
-  const text = withoutRouterTypes(path, read(`${BUILT}/${path}`));
+  // The bundle contains gRPC, whose types no signature needs.
+  const text = read(`${BUILT}/${path}`).replace(/^import '.*load-grpc\.js';\n/m, '');
   write(`dist/${path}`, text.replaceAll("from 'kv'", "from 'kv-client'"));
   const code = text.replace(/\/\*[^]*?\*\//g, '');
   for (const [, imported] of code.matchAll(/(?:from |import[ (])['"](.+?)['"]/g)) {
@@ -65,12 +66,6 @@ function copyDeclarations(path) {
       throw new Error(`${path} needs the types of ${imported}, which kv-client does not install`);
     copyDeclarations(posix.join(posix.dirname(path), imported.replace(/\.js$/, '.d.ts')));
   }
-}
-
-/** Only a router calls `grpcCallerOf`, whose declaration needs gRPC's own types. */
-function withoutRouterTypes(path, text) {
-  if (!path.endsWith('grpc-client-transport.d.ts')) return text;
-  return text.replace(/^(?:\/\*\*.*\n)?.*(?:load-grpc|AdminCaller).*\n/gm, '');
 }
 
 function manifest(entries) {
@@ -93,7 +88,8 @@ function manifest(entries) {
     types: main.types,
     typesVersions: { '*': Object.fromEntries(oldTypes) },
     exports: { ...exports, './package.json': './package.json' },
-    engines: kv.engines,
+    // kv's dependencies need more. The bundle needs `process.getBuiltinModule` once it is bundled again.
+    engines: { node: '^20.19.0 || >=22.3.0' },
   };
 }
 

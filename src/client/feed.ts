@@ -68,6 +68,7 @@ export class Change {
   /** Save it once this change is handled. A feed that starts from it may repeat some changes. */
   readonly cursor: string;
 
+  /** @internal */
   constructor(change: KeyChange, cursor: string) {
     this.key = change.key;
     this.deleted = change.deleted;
@@ -135,7 +136,7 @@ export class Feed implements AsyncIterable<Change> {
   readonly #request: Omit<ChangesRequest, 'cursor' | 'continues'>;
   #cursor: string | undefined;
 
-  /** @throws TypeError for a wrong option, KvError KV_USAGE for a damaged cursor */
+  /** @throws TypeError for a wrong option, KvError KV_USAGE for a damaged cursor @internal */
   constructor(source: PageSource, options: ChangesOptions) {
     // Always strict: ignoring a misspelt cursor would skip changes.
     checkOptions<ChangesOptions>(options, CHANGES_OPTIONS);

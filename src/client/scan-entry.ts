@@ -23,6 +23,7 @@ export class ScanEntry {
   readonly context: Uint8Array | undefined;
   readonly #keysOnly: boolean;
 
+  /** @internal */
   constructor(found: ScannedKey, keysOnly: boolean) {
     this.key = found.key;
     this.value = found.value;

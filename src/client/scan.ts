@@ -85,7 +85,7 @@ export class Scan implements AsyncIterable<ScanEntry> {
   /** Set while a page is partly consumed. Most loops never ask for the cursor of each key. */
   #lastKey: Uint8Array | undefined;
 
-  /** @throws TypeError for a wrong option, KvError KV_USAGE for an impossible filter or cursor */
+  /** @throws TypeError for a wrong option, KvError KV_USAGE for an impossible filter or cursor @internal */
   constructor(source: PageSource, options: ScanOptions) {
     // Always strict: ignoring a misspelt filter would return every key.
     checkOptions<ScanOptions>(options, SCAN_OPTIONS);

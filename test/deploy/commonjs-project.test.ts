@@ -1,13 +1,10 @@
-import { existsSync, rmSync, writeFileSync } from 'node:fs';
+import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { finish, unpackRelease } from '../support/processes/installed-kv.js';
 import { startNode } from '../support/processes/real-node.js';
 import { Stage } from '../support/processes/stage.js';
-import { ROOT } from '../support/processes/staged-process.js';
-
-/** TypeScript 5 and Jest, from `test/deploy/consumer/package.json`. */
-const TOOLS = join(ROOT, '.cache/consumer/node_modules');
+import { consumerTool } from './tools.js';
 
 const PROGRAM = `
 import { connect, KvClient } from 'kv';
@@ -37,6 +34,15 @@ test('the entry points share their classes', async () => {
   await kv.close();
 });
 
+test('text, signals and admin calls work', async () => {
+  const kv = await connect();
+  const text = 'größer '.repeat(100);
+  await kv.put('text', text, { signal: new AbortController().signal });
+  expect((await kv.get('text')).text()).toBe(text);
+  expect((await kv.status()).nodes[0].name).toBe('n1');
+  await kv.close();
+});
+
 test('calls work under fake timers', async () => {
   const early = await connect();
   jest.useFakeTimers({ now: 0 });
@@ -54,7 +60,6 @@ let folder: string;
 let env: Record<string, string>;
 
 beforeAll(async () => {
-  if (!existsSync(TOOLS)) throw new Error('Jest is missing: run scripts/install-deploy-tools.sh');
   folder = await unpackRelease(stage);
   writeFileSync(join(folder, 'package.json'), '{"type":"commonjs"}');
   writeFileSync(join(folder, 'program.ts'), PROGRAM);
@@ -71,9 +76,9 @@ const node = (...args: string[]) => finish(stage, [process.execPath, ...args], e
 
 it.each(['commonjs', 'node16'])('TypeScript 5 compiles a program for %s', async (module) => {
   const compiled = await node(
-    ...[join(TOOLS, 'typescript/bin/tsc'), join(folder, 'program.ts'), '--strict'],
+    ...[consumerTool('typescript/bin/tsc'), join(folder, 'program.ts'), '--strict'],
     ...['--target', 'es2020', '--module', module],
-    ...['--types', 'node', '--typeRoots', join(TOOLS, '@types')],
+    ...['--types', 'node', '--typeRoots', consumerTool('@types')],
   );
   expect(compiled).toMatchObject({ code: 0, stdout: '' });
   for (const flags of [[], ['--no-experimental-require-module']]) {
@@ -91,12 +96,22 @@ it('`require` and `import` give one copy of each class', async () => {
   expect(await node(file)).toMatchObject({ code: 0, stdout: 'true\n' });
 });
 
-it.each([false, true])('Jest runs tests, with fake timers from the start: %s', async (isFake) => {
-  const config = { rootDir: folder, testTimeout: 30_000, fakeTimers: { enableGlobally: isFake } };
+it.each([
+  ['node', false],
+  ['node', true],
+  ['jsdom', false],
+  ['jsdom', true],
+])('Jest runs tests in %s, with fake timers from the start: %s', async (environment, isFake) => {
+  const config = {
+    rootDir: folder,
+    testEnvironment: consumerTool(`jest-environment-${environment}`),
+    testTimeout: 30_000,
+    fakeTimers: { enableGlobally: isFake },
+  };
   const end = await node(
-    ...[join(TOOLS, 'jest/bin/jest.js'), '--runInBand', '--no-watchman'],
+    ...[consumerTool('jest/bin/jest.js'), '--runInBand', '--no-watchman'],
     ...['--cacheDirectory', join(stage.dir, 'jest'), '--config', JSON.stringify(config)],
   );
-  expect(end.stderr).toMatch(/^Tests: +2 passed, 2 total$/m);
+  expect(end.stderr).toMatch(/^Tests: +3 passed, 3 total$/m);
   expect(end.code).toBe(0);
 });

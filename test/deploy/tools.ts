@@ -37,3 +37,11 @@ export function tool(name: string): string {
   const what = debian === undefined ? own : `the Debian package ${debian}`;
   throw new Error(`${name} is missing: run scripts/install-deploy-tools.sh, or install ${what}`);
 }
+
+/** Returns a path among the packages of `test/deploy/consumer/package.json`, such as Jest. */
+export function consumerTool(path: string): string {
+  const found = join(ROOT, '.cache/consumer/node_modules', path);
+  if (!existsSync(found))
+    throw new Error(`${path} is missing: run scripts/install-deploy-tools.sh`);
+  return found;
+}
