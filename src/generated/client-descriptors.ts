@@ -1614,6 +1614,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"mode","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":0,"jsonName":"mode","proto3Optional":true},
             {"name":"home","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":1,"jsonName":"home","proto3Optional":true},
             {"name":"id","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","oneofIndex":2,"jsonName":"id","proto3Optional":true},
+            {"name":"default_level","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":3,"jsonName":"defaultLevel","proto3Optional":true},
           ],
           nestedType: [
             {
@@ -1629,6 +1630,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"_mode"},
             {"name":"_home"},
             {"name":"_id"},
+            {"name":"_default_level"},
           ],
         },
         {

@@ -83,10 +83,8 @@ export class OwnRack {
     if (this.#hasWarned || racks.size === 0 || racks.has(name)) return;
     this.#hasWarned = true;
     const fault = `data centre ${ring.dc} has no rack ${JSON.stringify(shortened(name))}`;
-    const known = namesText([...racks].sort(), { separator: ', ' });
-    warn(
-      new KvError('KV_CONFIG_INVALID', `${fault}, so reads use all racks; choose from ${known}`),
-    );
+    const advice = adviceAbout(name, nodes);
+    warn(new KvError('KV_CONFIG_INVALID', `${fault}, so reads use all racks; ${advice}`));
   }
 
   /**
@@ -159,4 +157,13 @@ export class OwnRack {
     while (isDialling() && !isClosed() && clock.monotonicMs() < endMs)
       await pause(clock, START.stepMs);
   }
+}
+
+/** Names the data centres that have the rack, or else the racks of all, because `dc` may be unset. */
+function adviceAbout(name: string, nodes: readonly RoutedNode[]): string {
+  const listed = (names: readonly string[]): string =>
+    namesText([...new Set(names)].sort(), { separator: ', ' });
+  const dcs = nodes.filter(({ rack }) => rack === name).map(({ dc }) => dc);
+  if (dcs.length === 0) return `choose from ${listed(nodes.map(({ rack }) => rack))}`;
+  return `it is in data centre ${listed(dcs)}: correct the rack or the data centre`;
 }

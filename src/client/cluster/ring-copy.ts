@@ -10,8 +10,9 @@ import { TokenMap } from './token-map.js';
 
 export interface RingCopyParts {
   readonly clock: Clock;
-  /** The client's data centre. Defaults to that of the first endpoint to reply. */
+  /** The client's data centre. Defaults to that of its rack, or else of the first endpoint to reply. */
   readonly dc: string | undefined;
+  readonly rack: string | undefined;
   /** Tries each node in turn until one replies. @throws KvError */
   readonly fetch: () => Promise<NodeRingView>;
   readonly retryLoop: RetryLoop;
@@ -162,8 +163,15 @@ export class RingCopy {
     const dc = view.routerDc ?? view.nodes.find(({ nodeId }) => nodeId === view.nodeId)?.dc;
     if (dc === undefined) return;
     this.#dcs.set(by.endpoint, dc);
-    this.#dc ??= dc;
+    this.#dc ??= dcOfRack(view, this.#parts.rack) ?? dc;
   }
+}
+
+/** Returns the data centre that alone has this rack. A client of routers has no use for a rack. */
+function dcOfRack(view: DescribeView, rack: string | undefined): string | undefined {
+  if (view.routerDc !== undefined) return undefined;
+  const [first, ...others] = membersOf(view).filter((node) => node.rack === rack);
+  return others.every(({ dc }) => dc === first?.dc) ? first?.dc : undefined;
 }
 
 function membersOf({ nodes }: DescribeView): DescribeView['nodes'] {

@@ -41,6 +41,7 @@ export class TokenMap {
   readonly #clusterId: string;
   readonly #described: readonly DescribedNode[];
   readonly #modes: ReadonlyMap<string, string>;
+  readonly #levels: ReadonlyMap<string, string | undefined>;
   readonly #byId: ReadonlyMap<string, RoutedNode>;
   readonly #dcByAddress: ReadonlyMap<string, string>;
   readonly #ring: LazyRing | undefined;
@@ -66,6 +67,7 @@ export class TokenMap {
     const serial = view.namespaces.filter(({ mode }) => mode === 'serial');
     this.serialHomes = new Map(serial.map(({ name, home }) => [name, home]));
     this.#modes = new Map(view.namespaces.map(({ name, mode = 'lww' }) => [name, mode]));
+    this.#levels = new Map(view.namespaces.map(({ name, defaultLevel }) => [name, defaultLevel]));
     const serving = view.nodes.filter((node) => node.membership !== 'removed');
     this.nodes = mapped(serving, routed);
     this.#byId = new Map(this.nodes.map((node) => [node.nodeId, node]));
@@ -116,6 +118,11 @@ export class TokenMap {
   /** Returns the mode of a namespace, or undefined if this map does not know the namespace. */
   modeOf(namespace: string): string | undefined {
     return this.#modes.get(namespace);
+  }
+
+  /** Returns the default level of a namespace, or undefined if this map does not know it. */
+  defaultLevelOf(namespace: string): string | undefined {
+    return this.#levels.get(namespace);
   }
 
   /** Returns a key's replicas in preference order; empty if no node owns tokens yet. */

@@ -233,10 +233,11 @@ export class Dispatcher {
   }
 
   #ringCopy(retryLoop: RetryLoop): RingCopy {
-    const { clock, dc, endpoints } = this.#options;
+    const { clock, dc, rack, endpoints } = this.#options;
     return new RingCopy({
       clock,
       dc,
+      rack,
       retryLoop,
       fetch: () => this.#fetchRing(),
       connections: () => allRoutes(ANYWHERE, this.context.sources),

@@ -190,8 +190,8 @@ export function retryRoute(
 
 /**
  * Returns the replicas that may coordinate, the near ones first. The quorum may be in another data
- * centre, which only the client reaches. But a namespace's default level may be a local one, which
- * a remote coordinator would count wrongly.
+ * centre, which only the client reaches. But a remote coordinator would count a local level wrongly,
+ * and nodes before 0.9.0 do not say whether a namespace's default is one.
  */
 function replicaRoutes(
   { key, namespace, level }: RoutedKey,
@@ -200,7 +200,8 @@ function replicaRoutes(
   if (map === undefined || routers !== undefined) return [];
   const all = map.replicasOf(key, namespace).map(({ endpoint }) => connections.to(endpoint));
   const near = all.filter(isNear);
-  const mayBeLocal = isLocal(level) || (level === '' && !map.serialHomes.has(namespace));
+  const used = level === '' ? map.defaultLevelOf(namespace) : level;
+  const mayBeLocal = used === undefined ? !map.serialHomes.has(namespace) : isLocal(used);
   return mayBeLocal ? near : [...near, ...all.filter((one) => !isNear(one))];
 }
 

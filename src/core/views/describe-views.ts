@@ -48,6 +48,8 @@ interface DescribedNamespace extends ModeView {
   readonly id?: number | undefined;
   /** Replicas per data centre, capped by its node count. */
   readonly copies: Readonly<Record<string, number>>;
+  /** The level of a request that names none. Releases before 0.9.0 omit it. */
+  readonly defaultLevel?: string | undefined;
 }
 
 /** The member details that a routing client or joining node needs. */

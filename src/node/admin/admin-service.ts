@@ -393,6 +393,7 @@ const describedNamespaces = memoize((metadata: ClusterMetadata) =>
     name: one.name,
     id: one.id,
     copies: effectiveReplication(metadata, one),
+    defaultLevel: one.defaultLevel,
     ...modeView(one),
   })),
 );

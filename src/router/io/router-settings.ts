@@ -89,7 +89,7 @@ const ROUTER_SETTINGS = [
     name: 'dc',
     value: 'text',
     helpValue: 'NAME',
-    fallback: 'that of the first node to reply',
+    fallback: 'that of --rack, or of the first node to reply',
     help: 'data centre to prefer, and to count for local- levels',
   },
   {

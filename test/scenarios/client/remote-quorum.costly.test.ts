@@ -6,6 +6,8 @@ it.each([
   ['a serial home', { mode: 'serial', home: 'east' }, ''],
   ['most serial replicas', { mode: 'serial', replication: { east: 3, west: 1 } }, ''],
   ['most replicas', { replication: { east: 3, west: 1 } }, 'quorum'],
+  ['most replicas, by the default level', { replication: { east: 3, west: 1 } }, ''],
+  ['most replicas of siblings', { mode: 'siblings', replication: { east: 3, west: 1 } }, ''],
   ['all replicas', { replication: { east: 3 } }, 'quorum'],
 ] as const)(
   'a client reaches %s in another data centre, from which its own nodes are cut off',

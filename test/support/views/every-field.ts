@@ -314,7 +314,7 @@ export const EVENTS: readonly EventView[] = [
 export const DESCRIBE: DescribeView = {
   namespaces: [
     { name: 'default', copies: { dc1: 3 } },
-    { name: 'orders', id: 7, copies: { dc1: 2 } },
+    { name: 'orders', id: 7, copies: { dc1: 2 }, defaultLevel: 'local-quorum' },
   ],
   clusterId: '00000000000000c1',
   cluster: 'dev',

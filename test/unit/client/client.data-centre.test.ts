@@ -189,3 +189,48 @@ describe('a burst of operations', () => {
     expect([...request]).toEqual([expect.stringMatching(/^east/)]);
   });
 });
+
+describe('a client with a rack', () => {
+  /** Each data centre has a rack of its own, and one named `shared`. */
+  function withRacks(name: string): DescribeView {
+    const view = viewOf(name);
+    const rackOf = ({ host, dc }: DescribedNode): string =>
+      host.endsWith('3') ? 'shared' : `${dc}-a`;
+    return { ...view, nodes: view.nodes.map((one) => ({ ...one, rack: rackOf(one) })) };
+  }
+
+  it.each([
+    [{ rack: 'west-a' }, 'west', []],
+    [{ rack: 'east-a' }, 'east', []],
+    [{ rack: 'shared' }, 'east', []],
+    [{ rack: 'west-a', dc: 'east' }, 'east', [/in data centre west/]],
+    [{ rack: 'north-a' }, 'east', [/east-a, shared.*west-a/]],
+  ])('%j uses data centre %s if the east replies first', async (options, dc, warned) => {
+    const warnings: string[] = [];
+    const onWarning = ({ message }: KvError): number => warnings.push(message);
+    const nodes = clientOf(acknowledged, { ...options, describe: withRacks, onWarning });
+    const used = await writeRequests(nodes, { level: 'local-quorum' });
+    expect([...new Set(used.map((name) => name.slice(0, 4)))]).toEqual([dc]);
+    expect(warnings).toEqual(warned.map((text): unknown => expect.stringMatching(text)));
+  });
+});
+
+it.each([
+  ['quorum', true],
+  ['local-quorum', false],
+  [undefined, false],
+])(
+  'a call that waits for replicas at the default level %s goes abroad: %s',
+  async (level, goes) => {
+    const lacking = new KvError('KV_UNAVAILABLE', 'too few replicas');
+    const namespaces = [{ name: 'default', copies: { east: 3, west: 3 }, defaultLevel: level }];
+    const nodes = clientOf(
+      (sent) => (sent.node.startsWith('east') ? lacking : acknowledged(sent)),
+      {
+        describe: (name) => ({ ...viewOf(name), namespaces }),
+      },
+    );
+    await nodes.end(nodes.client.put('first', 'v', { level: 'quorum' }));
+    expect((await nodes.end(nodes.client.put('k', 'v'))) instanceof KvError).toBe(!goes);
+  },
+);

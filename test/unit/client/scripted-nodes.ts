@@ -28,7 +28,7 @@ export type Script = (
 const RESPONSE_MS = 1;
 
 export interface ScriptedOptions extends Partial<
-  Pick<ClientOptions, 'endpoints' | 'routing' | 'dc' | 'strict' | 'hedge'>
+  Pick<ClientOptions, 'endpoints' | 'routing' | 'dc' | 'rack' | 'onWarning' | 'strict' | 'hedge'>
 > {
   /** Returns a node's description of its cluster, or undefined if the node is unreachable. */
   readonly describe?: (node: string) => DescribeView | undefined;

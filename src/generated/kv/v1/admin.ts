@@ -199,7 +199,11 @@ export interface DescribedNamespace {
     | string
     | undefined;
   /** A new namespace with the name of a dropped one has another id. Releases before 0.7.0 omit it. */
-  readonly id?: number | undefined;
+  readonly id?:
+    | number
+    | undefined;
+  /** The level of a request that names none. Releases before 0.9.0 omit it. */
+  readonly defaultLevel?: string | undefined;
 }
 
 export interface DescribedNamespace_CopiesEntry {
@@ -3122,7 +3126,7 @@ export const Formats: MessageFns<Formats> = {
 };
 
 function createBaseDescribedNamespace(): DescribedNamespace {
-  return { name: "", copies: {}, mode: undefined, home: undefined, id: undefined };
+  return { name: "", copies: {}, mode: undefined, home: undefined, id: undefined, defaultLevel: undefined };
 }
 
 export const DescribedNamespace: MessageFns<DescribedNamespace> = {
@@ -3141,6 +3145,9 @@ export const DescribedNamespace: MessageFns<DescribedNamespace> = {
     }
     if (message.id !== undefined) {
       writer.uint32(40).uint32(message.id);
+    }
+    if (message.defaultLevel !== undefined) {
+      writer.uint32(50).string(message.defaultLevel);
     }
     return writer;
   },
@@ -3199,6 +3206,14 @@ export const DescribedNamespace: MessageFns<DescribedNamespace> = {
             }
 
             message.id = reader.uint32();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.defaultLevel = reader.string();
             continue;
           }
         }
