@@ -71,7 +71,7 @@ export function detachedFrom(
   isCancelled = false,
 ): PolledJob<unknown>['detached'] {
   return () => [
-    `${what} ${isCancelled ? 'may not have stopped yet' : 'continues'}`,
+    `${what} ${isCancelled ? 'may still be running' : 'continues'}`,
     `kv job watch ${id}`,
   ];
 }

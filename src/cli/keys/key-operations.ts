@@ -168,7 +168,7 @@ export function settledError(
   const verb = DONE[operation.kind];
   const lines = [
     ...keysLine(verb, done),
-    ...keysLine(`may be ${verb}`, failed.filter(isUnknown)),
+    ...keysLine(`may have been ${verb}`, failed.filter(isUnknown)),
     ...keysLine(
       `not ${verb}`,
       failed.filter((one) => !isUnknown(one)),

@@ -33,9 +33,7 @@ export const DONE = {
 export function operationError(error: KvError, operation: Operation): KvError {
   // A usage error is not specific to the key.
   if (error.row.exit === 2) return error;
-  // A write with an id must not be repeated blindly, so stress that it may have applied.
-  const maybe = operation.id === undefined ? 'may not be' : 'may have been';
-  const verb = error.outcome === 'unknown' ? maybe : 'was not';
+  const verb = error.outcome === 'unknown' ? 'may have been' : 'was not';
   const subject = operation.kind === 'txn' ? 'the transaction' : showKey(operation.key);
   // The replicas and the outcome are printed separately.
   const brief = (error.replicas.length > 0 ? error.brief : undefined) ?? error.message;

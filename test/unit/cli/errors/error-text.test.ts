@@ -78,7 +78,7 @@ describe('the error text', () => {
     });
 
     expect(text(operationError(error, put))).toBe(
-      `Error: cart:9 may not be written: all needs 3 of 3 replicas, 2 confirmed
+      `Error: cart:9 may have been written: all needs 3 of 3 replicas, 2 confirmed
   n2 ok 1.2ms   n3 ok 1.2ms   n4 no answer in 2.0s
   outcome  unknown at this level: it may be visible; a retry is safe
   code     KV_WRITE_TIMEOUT

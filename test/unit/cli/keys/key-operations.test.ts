@@ -26,7 +26,8 @@ describe('the error for several keys', () => {
     expect(settledError(settled, deletion)).toMatchObject({
       code: 'KV_WRITE_TIMEOUT',
       outcome: 'unknown',
-      message: 'b may not be deleted: no response\ndeleted: c\nmay be deleted: b\nnot deleted: a',
+      message:
+        'b may have been deleted: no response\ndeleted: c\nmay have been deleted: b\nnot deleted: a',
     });
   });
 
