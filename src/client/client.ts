@@ -47,12 +47,15 @@ import {
   OPERATION_OPTIONS,
   PUT_OPTIONS,
   TRANSACT_OPTIONS,
+  VALUE_OPTIONS,
   type ClientOptions,
   type DeleteOptions,
   type GetOptions,
   type PutOptions,
   type ReadOptions,
   type TransactOptions,
+  type ValueOptions,
+  type WithContextText,
   type WriteOptions,
 } from './options.js';
 import { Scan, type ScanOptions } from './scan.js';
@@ -111,10 +114,14 @@ export class KvClient {
    * Writes a value. Strings are stored as UTF-8. To store an object, pass `JSON.stringify(object)`.
    * @throws KvError; `outcome` shows whether the write may have been applied
    */
-  async put(key: BytesLike, value: BytesLike, options: PutOptions = {}): Promise<WriteResult> {
+  async put(
+    key: BytesLike,
+    value: BytesLike,
+    options: WithContextText<PutOptions> = {},
+  ): Promise<WriteResult> {
     const keyBytes = bytesOf('key', key);
     const valueBytes = bytesOf('value', value);
-    this.#check<PutOptions>(options, PUT_OPTIONS);
+    this.#check<WithContextText<PutOptions>>(options, PUT_OPTIONS);
     const request = new PutRequest(keyBytes, valueBytes, { options, defaults: this.#options });
     return await this.#write(writeRequest(request, options), options);
   }
@@ -123,9 +130,9 @@ export class KvClient {
    * Deletes a key, whether or not it exists. A `siblings` namespace requires `context`.
    * @throws KvError as for `put`
    */
-  async delete(key: BytesLike, options: DeleteOptions = {}): Promise<WriteResult> {
+  async delete(key: BytesLike, options: WithContextText<DeleteOptions> = {}): Promise<WriteResult> {
     const keyBytes = bytesOf('key', key);
-    this.#check<PutOptions>(options, PUT_OPTIONS);
+    this.#check<WithContextText<PutOptions>>(options, PUT_OPTIONS);
     const request = new DeleteRequest(keyBytes, { options, defaults: this.#options });
     return await this.#write(writeRequest(request, options), options);
   }
@@ -196,7 +203,7 @@ export class KvClient {
    * Reads the siblings of a key and replaces them with the result of `merge`. A concurrent write
    * stays as a sibling. @throws KvError KV_WRONG_MODE unless the namespace is in `siblings` mode
    */
-  async update(key: BytesLike, merge: Merge, options: WriteOptions = {}): Promise<WriteResult> {
+  async update(key: BytesLike, merge: Merge, options: ValueOptions = {}): Promise<WriteResult> {
     FUNCTION('merge', merge);
     const bytes = bytesOf('key', key);
     return await this.#calls.run(async () => {
@@ -221,7 +228,7 @@ export class KvClient {
     options: GetOptions = {},
   ): Promise<readonly GetResult[]> {
     const list = keysOf(keys);
-    this.#check<GetOptions & WriteOptions>(options, GET_OPTIONS);
+    this.#check<GetOptions & ValueOptions>(options, GET_OPTIONS);
     return await this.#many(list, (key) => this.get(key, options));
   }
 
@@ -231,10 +238,10 @@ export class KvClient {
    */
   async putMany(
     entries: Iterable<readonly [key: BytesLike, value: BytesLike]>,
-    options: WriteOptions = {},
+    options: ValueOptions = {},
   ): Promise<readonly WriteResult[]> {
     const { keys, values } = entriesOf(entries);
-    this.#check<WriteOptions>(options, OPERATION_OPTIONS);
+    this.#check<ValueOptions>(options, VALUE_OPTIONS);
     return await this.#many(keys, (key, i) => this.put(key, values[i]!, options));
   }
 
@@ -419,7 +426,7 @@ export class KvClient {
   }
 
   async #read(kind: 'get' | 'exists', key: Uint8Array, options: GetOptions): Promise<ReadResult> {
-    this.#check<GetOptions & WriteOptions>(options, GET_OPTIONS);
+    this.#check<GetOptions & ValueOptions>(options, GET_OPTIONS);
     const request = new ReadRequest(kind, key, { options, defaults: this.#options });
     const result = await this.#dispatcher.run(request, options);
     if (result.kind !== 'read')

@@ -35,6 +35,7 @@ class ReadResultBase {
   declare readonly ageMs: number | undefined;
   readonly #context: Uint8Array | undefined;
 
+  /** @internal */
   constructor(result: ReadResult) {
     this.version = result.version;
     this.expiresAtMs = result.expiresAtMs;
@@ -59,6 +60,7 @@ export class FoundValue extends ReadResultBase {
   readonly #siblings: ReadResult['siblings'];
   readonly #key: Uint8Array;
 
+  /** @internal */
   constructor(key: Uint8Array, value: Uint8Array, result: ReadResult) {
     super(result);
     this.value = value;
@@ -94,9 +96,8 @@ export class FoundValue extends ReadResultBase {
       return JSON.parse(this.text().replace(/^\uFEFF/, '')) as T;
     } catch (cause) {
       if (!(cause instanceof SyntaxError)) throw cause;
-      throw new SyntaxError(`the value of ${quoteBytes(this.#key)} is not JSON: ${cause.message}`, {
-        cause,
-      });
+      // The parser's own message may quote the value, which must not reach a log.
+      throw new SyntaxError(`the value of ${quoteBytes(this.#key)} is not JSON: use text()`);
     }
   }
 

@@ -1,4 +1,3 @@
-import { shortened } from '../stdx/nearest.js';
 import type { FoundValue } from './get-result.js';
 import { check, TEXT, type BytesLike } from './input/arguments.js';
 
@@ -22,7 +21,7 @@ export function mergeUnion(values: Values, added: readonly unknown[] = []): stri
   const items = values.flatMap((value): readonly unknown[] => {
     const list = value.json();
     if (Array.isArray(list)) return list;
-    throw unmergeable(value, 'a JSON array');
+    throw unmergeable('a JSON array');
   });
   // Inside an array, every item has a JSON form.
   const texts = [...items, ...added].map((item) => JSON.stringify([item]).slice(1, -1));
@@ -37,7 +36,7 @@ export function mergeMax(values: Values): string | null {
   let largest: { readonly text: string; readonly number: number | bigint } | undefined;
   for (const value of values) {
     const text = value.text().trim();
-    if (!/^-?\d+(?:\.\d+)?(?:e[+-]?\d+)?$/i.test(text)) throw unmergeable(value, 'a number');
+    if (!/^-?\d+(?:\.\d+)?(?:e[+-]?\d+)?$/i.test(text)) throw unmergeable('a number');
     const number = /^-?\d+$/.test(text) ? BigInt(text) : Number(text);
     if (largest === undefined || number > largest.number) largest = { text, number };
   }
@@ -80,9 +79,9 @@ function talliesOf(values: Values): Map<string, Tally> {
   for (const value of values) {
     const counter = value.json();
     if (typeof counter !== 'object' || counter === null || Array.isArray(counter))
-      throw unmergeable(value, wanted);
+      throw unmergeable(wanted);
     for (const [writer, tally] of Object.entries(counter)) {
-      if (!isTally(tally)) throw unmergeable(value, wanted);
+      if (!isTally(tally)) throw unmergeable(wanted);
       const [added, subtracted] = tallies.get(writer) ?? [0, 0];
       tallies.set(writer, [Math.max(added, tally[0]), Math.max(subtracted, tally[1])]);
     }
@@ -95,8 +94,6 @@ function isTally(given: unknown): given is Tally {
   return given.every((total) => Number.isSafeInteger(total) && total >= 0);
 }
 
-function unmergeable(value: Values[number], wanted: string): TypeError {
-  return new TypeError(
-    `cannot merge ${JSON.stringify(shortened(value.text()))}: it is not ${wanted}`,
-  );
+function unmergeable(wanted: string): TypeError {
+  return new TypeError(`cannot merge a value that is not ${wanted}`);
 }

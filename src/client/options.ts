@@ -4,6 +4,7 @@ import type { Clock } from '../env/clock.js';
 import type { Random } from '../env/random.js';
 import {
   AGE,
+  EXPIRY,
   FLAG,
   FUNCTION,
   MILLISECONDS,
@@ -14,7 +15,7 @@ import {
   objectWith,
   oneOf,
 } from './input/arguments.js';
-import type { ConditionOptions } from './input/transaction-input.js';
+import type { ConditionOptions, Expiry } from './input/transaction-input.js';
 import type { Routing } from './policies/route-policy.js';
 import type { ClientTransport, Endpoint } from './transport.js';
 
@@ -37,8 +38,8 @@ export interface ClientOptions {
   /** `token` caches the ring; `any` suits a program that runs a single operation. */
   readonly routing?: Routing | undefined;
   /**
-   * The preferred data centre, and the only one used at `local-` levels. Defaults to that of the
-   * first endpoint to reply.
+   * The preferred data centre, and the only one used at `local-` levels. Defaults to the only one
+   * that has `rack`, or else to that of the first endpoint to reply.
    */
   readonly dc?: string | undefined;
   /**
@@ -128,17 +129,20 @@ export interface TransactOptions extends WriteOptions {
   readonly id?: string | undefined;
 }
 
-export interface PutOptions extends TransactOptions, ConditionOptions {
+/** The options of `putMany` and `update`. */
+export interface ValueOptions extends WriteOptions, Expiry {}
+
+export interface PutOptions extends TransactOptions, ConditionOptions, Expiry {
   /** `siblings` only: the context of a read. The write replaces the values that the read saw. */
   readonly context?: Uint8Array | undefined;
-  /**
-   * Instead of `ttlMs`: the exact expiry, in ms since the Unix epoch. A time that has passed only
-   * removes the old value. `never` overrides the namespace's default TTL.
-   */
-  readonly expiresAtMs?: number | 'never' | undefined;
 }
 
 export type DeleteOptions = Omit<PutOptions, 'ttlMs' | 'expiresAtMs'>;
+
+/** Options whose `context` may also be text: `String(context)`, or what the CLI prints. */
+export type WithContextText<Options> = Omit<Options, 'context'> & {
+  readonly context?: Uint8Array | string | undefined;
+};
 
 const ABORT_SIGNAL = check(
   'an AbortSignal, such as controller.signal',
@@ -159,7 +163,9 @@ export const OPERATION_OPTIONS = {
   ttlMs: NUMBER,
 };
 
-export const GET_OPTIONS = { ...OPERATION_OPTIONS, maxStaleMs: AGE };
+export const VALUE_OPTIONS = { ...OPERATION_OPTIONS, expiresAtMs: EXPIRY };
+
+export const GET_OPTIONS = { ...VALUE_OPTIONS, maxStaleMs: AGE };
 
 export const TRANSACT_OPTIONS = { ...OPERATION_OPTIONS, id: TEXT };
 
@@ -169,11 +175,11 @@ const isTextOrObject = (given: unknown): boolean =>
 /** The options of `put` and `delete`. */
 export const PUT_OPTIONS = {
   ...TRANSACT_OPTIONS,
-  context: check('the context from a read', (given) => ArrayBuffer.isView(given)),
-  expiresAtMs: check(
-    'a number or "never"',
-    (given) => given === 'never' || typeof given === 'number',
+  context: check(
+    'the context from a read',
+    (given) => typeof given === 'string' || ArrayBuffer.isView(given),
   ),
+  expiresAtMs: EXPIRY,
   ifAbsent: FLAG,
   ifVersion: check('the version from a read or write', isTextOrObject),
   ifValue: check('a string or bytes', isTextOrObject),

@@ -1,6 +1,6 @@
 /**
  * The public API of `import ... from 'kv'`. The other entry points in `package.json` remain for
- * compatibility.
+ * compatibility. The build also exports every type that these mention: see `scripts/publish-types.mjs`.
  */
 export { KvClient } from './client.js';
 export type { ClientOptions, ReadOptions, ReadResult } from './client.js';
@@ -31,6 +31,8 @@ export type { Scan, ScanOptions, ScanPage } from './scan.js';
 export type { ConditionInput, TransactionInput, WriteInput } from './input/transaction-input.js';
 export type { TransactionScope } from './transaction.js';
 export type { Endpoint, OperationMessage } from './transport.js';
+export { compareVersions, formatVersion, parseVersion } from './versions.js';
+export type { Version } from '../core/version/version.js';
 export { ERRORS, KvError, isErrorCode } from '../core/errors.js';
 export type {
   ErrorCode,

@@ -1,3 +1,4 @@
+import { adviseProgram } from '../core/caller-advice.js';
 import { KvError } from '../core/errors.js';
 import {
   partitionRefusal,
@@ -6,13 +7,14 @@ import {
   type Transaction,
   type TransactionWrite,
 } from '../core/transaction.js';
+import { expiresAtRefusal } from '../core/version/time-to-live.js';
 import type { Clock } from '../env/clock.js';
 import { pause } from '../env/pause.js';
 import type { Random } from '../env/random.js';
 import { copyBytes, toHex, utf8Encode } from '../stdx/bytes.js';
 import { getResult, type GetResult } from './get-result.js';
-import { bytesOf, checkOptions, NUMBER, type BytesLike } from './input/arguments.js';
-import { writeOf } from './input/transaction-input.js';
+import { bytesOf, checkOptions, EXPIRY, NUMBER, type BytesLike } from './input/arguments.js';
+import { writeOf, type Expiry } from './input/transaction-input.js';
 import type { QueueTicket } from './operations/conflict-queues.js';
 
 /** What a transaction needs from its client. */
@@ -29,10 +31,6 @@ export interface TransactionParts {
   readonly commit: (transaction: Transaction) => Promise<unknown>;
 }
 
-interface Expiry {
-  readonly ttlMs?: number | undefined;
-}
-
 /** The reads and writes of one attempt. Writes are buffered until the function returns. */
 export interface TransactionScope {
   /** Reads a key, including this transaction's own writes, which have no version yet. */
@@ -40,10 +38,11 @@ export interface TransactionScope {
   put(key: BytesLike, value: BytesLike, options?: Expiry): void;
   delete(key: BytesLike): void;
   /** Adds to a counter. Unless the key is also read, this conflicts with no other transaction. */
-  add(key: BytesLike, amount: number | bigint, options?: Expiry): void;
+  add(key: BytesLike, amount: number | bigint, options?: Pick<Expiry, 'ttlMs'>): void;
 }
 
-const EXPIRY = { ttlMs: NUMBER };
+const ADD_OPTIONS = { ttlMs: NUMBER };
+const PUT_OPTIONS = { ttlMs: NUMBER, expiresAtMs: EXPIRY };
 /** Bounds of the delay after a first conflict: in durations of that attempt, and in ms. */
 const DELAY_ATTEMPTS = 4;
 const DELAY_MAX_MS = 200;
@@ -129,7 +128,7 @@ class Attempt implements TransactionScope {
   async get(given: BytesLike): Promise<GetResult> {
     const key = bytesOf('key', given);
     const name = this.#admit(key);
-    const write = this.#writes.get(name);
+    const write = this.#written(name);
     if (write !== undefined && write.kind !== 'add') return buffered(key, valueAfter(write));
     const read = this.#reads.get(name) ?? this.#read(key, name);
     this.#reads.set(name, read);
@@ -138,22 +137,37 @@ class Attempt implements TransactionScope {
   }
 
   put(key: BytesLike, value: BytesLike, options: Expiry = {}): void {
-    checkOptions(options, EXPIRY);
-    this.#buffer(writeOf({ kind: 'put', key, value, ttlMs: options.ttlMs }));
+    checkOptions(options, PUT_OPTIONS);
+    const lifetime = {
+      ttlMs: options.ttlMs ?? undefined,
+      expiresAtMs: options.expiresAtMs ?? undefined,
+    };
+    const refusal = expiresAtRefusal(lifetime);
+    if (refusal !== undefined) throw refusal;
+    this.#buffer(writeOf({ kind: 'put', key, value, ...lifetime }));
   }
 
   delete(key: BytesLike): void {
     this.#buffer(writeOf({ kind: 'delete', key }));
   }
 
-  add(key: BytesLike, amount: number | bigint, options: Expiry = {}): void {
-    checkOptions(options, EXPIRY);
+  add(key: BytesLike, amount: number | bigint, options: Pick<Expiry, 'ttlMs'> = {}): void {
+    checkOptions(options, ADD_OPTIONS);
     this.#buffer(writeOf({ kind: 'add', key, amount, ttlMs: options.ttlMs }));
   }
 
   #buffer(write: TransactionWrite): void {
     const name = this.#admit(write.key);
-    this.#writes.set(name, combined(this.#writes.get(name), write));
+    this.#writes.set(name, combined(this.#written(name), write));
+  }
+
+  /** Returns the buffered write of a key. A put whose expiry has passed only removes the old value. */
+  #written(name: string): TransactionWrite | undefined {
+    const write = this.#writes.get(name);
+    if (write?.kind !== 'put' || typeof write.expiresAtMs !== 'number') return write;
+    return write.expiresAtMs > this.#parts.clock.wallMs()
+      ? write
+      : { kind: 'delete', key: write.key };
   }
 
   async #read(key: Uint8Array, name: string): Promise<GetResult> {
@@ -205,7 +219,8 @@ function combined(first: TransactionWrite | undefined, second: TransactionWrite)
   const ttlMs = second.ttlMs ?? (first.kind === 'delete' ? undefined : first.ttlMs);
   if (first.kind === 'add')
     return writeOf({ kind: 'add', key, amount: first.amount + second.amount, ttlMs });
-  return { kind: 'put', key, value: added(second, valueAfter(first)), ttlMs };
+  const expiresAtMs = first.kind === 'put' && ttlMs === undefined ? first.expiresAtMs : undefined;
+  return { kind: 'put', key, value: added(second, valueAfter(first)), ttlMs, expiresAtMs };
 }
 
 function valueAfter(write: TransactionWrite, before?: Uint8Array): Uint8Array | undefined {
@@ -218,7 +233,7 @@ function added(
   before: Uint8Array | undefined,
 ): Uint8Array {
   const sum = sumOf(write, before);
-  if (sum instanceof KvError) throw sum;
+  if (sum instanceof KvError) throw adviseProgram(sum);
   return utf8Encode(String(sum));
 }
 

@@ -38,13 +38,32 @@ export const CALLER_ADVICE = {
 /** These commands show the CLI's login, which says nothing about a program's. */
 const LOGIN_HINTS = ['kv context list', 'kv whoami'];
 
-/** Rewords an error's advice for a program. It changes the error itself, which keeps its class. */
+/** Matches the output of `quoteBytes`. */
+const QUOTED = String.raw`(?:"(?:[^"\\]|\\.)*"|0x[\da-f.]*)`;
+
+/** The refusals of `transaction.ts` that quote a stored value, which must not reach a program's log. */
+const WITHOUT_VALUES = (
+  [
+    [`is ${QUOTED}, not ${QUOTED}`, 'has another value'],
+    [String.raw`is -?\d+, but must be`, 'is not'],
+    [`holds ${QUOTED}, which`, 'holds a value that'],
+    [String.raw`is -?\d+: adding`, 'is too far from zero: adding'],
+  ] as const
+).map(([words, instead]) => [new RegExp(`^(${QUOTED}) ${words}`), `$1 ${instead}`] as const);
+
+/**
+ * Rewords an error for a program: it advises the program's options, and quotes no value. It changes
+ * the error itself, which keeps its class.
+ */
 export function adviseProgram(error: KvError): KvError {
-  for (const { code, command, program } of Object.values(CALLER_ADVICE)) {
-    if (code !== error.code || !error.message.includes(command)) continue;
+  let { message } = error;
+  for (const { code, command, program } of Object.values(CALLER_ADVICE))
+    if (code === error.code) message = message.replace(command, program);
+  for (const [pattern, instead] of WITHOUT_VALUES) message = message.replace(pattern, instead);
+  if (message !== error.message) {
     // Node.js prints an error's stack, which has its own copy of the message.
-    if (error.stack !== undefined) error.stack = error.stack.replace(command, program);
-    error.message = error.message.replace(command, program);
+    if (error.stack !== undefined) error.stack = error.stack.replace(error.message, () => message);
+    error.message = message;
   }
   return Object.assign(error, { hints: error.hints.filter((hint) => !LOGIN_HINTS.includes(hint)) });
 }

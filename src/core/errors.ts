@@ -1,4 +1,4 @@
-import { abridge } from '../stdx/abridge.js';
+import { abridge, LOGGED_KEY_BYTES } from '../stdx/abridge.js';
 import { errorMessage } from '../stdx/as-error.js';
 import { boundedText } from '../stdx/nearest.js';
 import { shareClass } from '../stdx/share-class.js';
@@ -469,7 +469,12 @@ export class KvError extends Error {
     if (typeof brief === 'string' && isFree('brief')) this.brief = boundedText(brief, TEXT_MAX);
     if (highestBoot !== undefined && isFree('highestBoot')) this.highestBoot = highestBoot;
     if (this.replicas.length > 0) abridge(this, 'replicas');
-    if (this.condition !== undefined) abridge(this, 'condition');
+    if (this.condition !== undefined) {
+      const { key, value } = this.condition;
+      abridge(this, 'condition', {
+        isLogged: value === undefined && key.length <= LOGGED_KEY_BYTES,
+      });
+    }
     if (this.trace !== undefined) abridge(this, 'trace');
     if (this.cause instanceof KvError || Array.isArray(this.cause)) abridge(this, 'cause');
   }

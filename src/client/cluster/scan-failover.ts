@@ -15,6 +15,7 @@ import type { RetryLoop } from '../operations/retry-loop.js';
 import type { ClientOptions, ReadOptions } from '../options.js';
 import { allRoutes, isLocal, rackPageRoute, type RouteSources } from '../policies/route-policy.js';
 import { activeTracer, traced, type ClientConnection } from '../transport.js';
+import { addKeyTexts, type KeyVersions } from '../versions.js';
 import type { ClusterPin } from './cluster-pin.js';
 import { failOver } from './fail-over.js';
 import { mergeErrors } from './merge-errors.js';
@@ -108,9 +109,11 @@ function valueBytesOf(entries: readonly { readonly value?: Uint8Array | undefine
 function observeAll(
   { observe, cache }: PageSource,
   namespace: string,
-  entries: readonly { readonly key: Uint8Array; readonly version: Version | undefined }[],
+  entries: readonly ({ readonly key: Uint8Array } & KeyVersions)[],
 ): void {
-  for (const { key, version } of entries) {
+  for (const entry of entries) {
+    const { key, version } = entry;
+    addKeyTexts(entry);
     if (version === undefined) continue;
     observe(version);
     cache.observeScanned(namespace, key, version);

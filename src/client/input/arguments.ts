@@ -28,7 +28,9 @@ export function bytesOf(name: string, given: unknown): Uint8Array {
   if (isUint8Array(given)) return copyOf(given);
   if (isArrayBuffer(given)) return copyOf(new Uint8Array(given));
   const wanted = `${name} must be a string, a Uint8Array or an ArrayBuffer`;
-  throw new TypeError(`${wanted}, not ${describe(given)}${adviceFor(given)}`);
+  // A value must not reach a log.
+  const type = typeof given === 'number' ? 'a number' : describe(given);
+  throw new TypeError(`${wanted}, not ${type}${adviceFor(given)}`);
 }
 
 /**
@@ -108,6 +110,11 @@ export const MILLISECONDS = check(
 export const AGE = check(
   'a number of milliseconds, 0 or more',
   (given) => typeof given === 'number' && given >= 0,
+);
+
+export const EXPIRY = check(
+  'a number or "never"',
+  (given) => given === 'never' || typeof given === 'number',
 );
 
 /** Accepts only the given strings. */

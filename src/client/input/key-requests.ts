@@ -1,7 +1,7 @@
 import { canonicalLevel } from '../../core/consistency-level.js';
 import type { Lifetime } from '../../core/version/time-to-live.js';
 import { keepShapes } from '../../stdx/keep-shapes.js';
-import type { ClientOptions, GetOptions, PutOptions, ReadOptions } from '../options.js';
+import type { ClientOptions, GetOptions, ReadOptions, ValueOptions } from '../options.js';
 
 export type Defaults = Pick<ClientOptions, 'namespace' | 'level'>;
 
@@ -45,7 +45,7 @@ export class DeleteRequest extends KeyRequest<'delete'> {
   readonly version = undefined;
   context: Uint8Array | undefined = undefined;
 
-  constructor(key: Uint8Array, given: Given<PutOptions>) {
+  constructor(key: Uint8Array, given: Given<ReadOptions>) {
     super('delete', key, given);
   }
 }
@@ -57,7 +57,7 @@ export class PutRequest extends KeyRequest<'put'> {
   readonly ttlMs: number | undefined;
   readonly expiresAtMs: Lifetime['expiresAtMs'];
 
-  constructor(key: Uint8Array, value: Uint8Array, given: Given<PutOptions>) {
+  constructor(key: Uint8Array, value: Uint8Array, given: Given<ValueOptions>) {
     super('put', key, given);
     this.value = value;
     this.ttlMs = given.options.ttlMs ?? undefined;

@@ -10,7 +10,8 @@ import {
 } from '../../core/transaction.js';
 import { expiresAtRefusal, ttlRefusal, type Lifetime } from '../../core/version/time-to-live.js';
 import type { Clock } from '../../env/clock.js';
-import type { PutOptions, TransactOptions } from '../options.js';
+import { fromHex } from '../../stdx/bytes.js';
+import type { PutOptions, TransactOptions, WithContextText } from '../options.js';
 import { bytesOf } from './arguments.js';
 import type { Defaults, DeleteRequest, PutRequest } from './key-requests.js';
 import { conditionsIn } from './transaction-input.js';
@@ -21,7 +22,7 @@ const CONTEXT_BYTES_MAX = 48 * 1024;
 /** Completes a put or delete. With a condition or an id, it becomes a transaction. */
 export function writeRequest(
   request: PutRequest | DeleteRequest,
-  options: PutOptions,
+  options: WithContextText<PutOptions>,
 ): ClientRequest {
   const conditions = conditionsIn(request.key, options);
   request.context = contextOf(options.context ?? undefined);
@@ -56,11 +57,15 @@ export function transactRequest(
     id: options.id ?? undefined,
     conditions: transaction.conditions,
     writes: transaction.writes.map((write) =>
-      ttlMs === undefined || write.kind === 'delete'
+      ttlMs === undefined || write.kind === 'delete' || hasExpiry(write)
         ? write
         : { ...write, ttlMs: write.ttlMs ?? ttlMs },
     ),
   };
+}
+
+function hasExpiry({ expiresAtMs }: Lifetime): boolean {
+  return expiresAtMs !== undefined;
 }
 
 /** Returns the error for a request that no cluster would accept. */
@@ -80,10 +85,17 @@ function expiryRefusal(lifetime: Lifetime, clock: Clock): KvError | undefined {
   return ttlRefusal(ttlMs, clock.wallMs());
 }
 
-function contextOf(given: Uint8Array | undefined): Uint8Array | undefined {
+/** Parses the text that `String(context)` gives, or the hex digits that the CLI prints. */
+function parseContext(text: string): Uint8Array | undefined {
+  if (!text.includes(',')) return fromHex(text);
+  const bytes = Uint8Array.from(text.split(','), Number);
+  return String(bytes) === text ? bytes : undefined;
+}
+
+function contextOf(given: Uint8Array | string | undefined): Uint8Array | undefined {
   if (given === undefined) return undefined;
-  const bytes = bytesOf('context', given);
-  if (bytes.length > 0 && bytes.length <= CONTEXT_BYTES_MAX) return bytes;
+  const bytes = typeof given === 'string' ? parseContext(given) : bytesOf('context', given);
+  if (bytes !== undefined && bytes.length > 0 && bytes.length <= CONTEXT_BYTES_MAX) return bytes;
   throw new KvError(
     'KV_CONTEXT_INVALID',
     'the context is malformed: read the key and pass its context unchanged',

@@ -7,12 +7,14 @@ import {
   type Transaction,
   type TransactionWrite,
 } from '../../core/transaction.js';
-import { formatVersion, parseVersion, type Version } from '../../core/version/version.js';
+import type { Version } from '../../core/version/version.js';
+import { versionOf } from '../versions.js';
 import {
   arrayOf,
   bytesOf,
   check,
   checkOptions,
+  EXPIRY,
   NUMBER,
   objectWith,
   oneOf,
@@ -27,9 +29,20 @@ export type ConditionInput = { readonly key: BytesLike } & (
   | { readonly kind: 'number'; readonly comparison: Comparison; readonly operand: number | bigint }
 );
 
+/** When the value of a put expires. */
+export interface Expiry {
+  /** Time to live, in ms from now. If unset, the namespace's setting applies. */
+  readonly ttlMs?: number | undefined;
+  /**
+   * Instead of `ttlMs`: the exact expiry, in ms since the Unix epoch. A time that has passed only
+   * removes the old value. `never` overrides the namespace's default TTL.
+   */
+  readonly expiresAtMs?: number | 'never' | undefined;
+}
+
 /** A change of one key. */
 export type WriteInput = { readonly key: BytesLike } & (
-  | { readonly kind: 'put'; readonly value: BytesLike; readonly ttlMs?: number | undefined }
+  | ({ readonly kind: 'put'; readonly value: BytesLike } & Expiry)
   | { readonly kind: 'delete' }
   | { readonly kind: 'add'; readonly amount: number | bigint; readonly ttlMs?: number | undefined }
 );
@@ -61,12 +74,6 @@ const INTEGER = check(
   'a safe integer or a bigint',
   (given) => typeof given === 'bigint' || Number.isSafeInteger(given),
 );
-const VERSION_FIELDS = objectWith('the version from a read or write', {
-  ms: NUMBER,
-  logical: NUMBER,
-  writerHi: NUMBER,
-  writerLo: NUMBER,
-});
 
 /** Validates and copies a transaction. @throws TypeError naming the field */
 export function transactionOf(input: TransactionInput): Transaction {
@@ -117,20 +124,16 @@ export function writeOf(input: WriteInput): TransactionWrite {
   if (input.kind === 'delete') return { kind: 'delete', key };
   const ttlMs = input.ttlMs ?? undefined;
   if (ttlMs !== undefined) NUMBER('ttlMs', ttlMs);
-  if (input.kind === 'put')
-    return { kind: 'put', key, value: bytesOf('value', input.value), ttlMs };
-  return { kind: 'add', key, amount: integerOf('amount', input.amount), ttlMs };
+  if (input.kind === 'add')
+    return { kind: 'add', key, amount: integerOf('amount', input.amount), ttlMs };
+  // Earlier releases accepted a write with both, and used its `ttlMs`.
+  const expiresAtMs = ttlMs === undefined ? (input.expiresAtMs ?? undefined) : undefined;
+  if (expiresAtMs !== undefined) EXPIRY('expiresAtMs', expiresAtMs);
+  return { kind: 'put', key, value: bytesOf('value', input.value), ttlMs, expiresAtMs };
 }
 
 function integerOf(name: string, given: number | bigint): bigint {
   INTEGER(name, given);
   if (isCounter(BigInt(given))) return BigInt(given);
   throw new KvError('KV_COUNTER_OVERFLOW', `the ${name} does not fit a signed 64-bit integer`);
-}
-
-function versionOf(name: string, given: Version | string | undefined): Version {
-  if (typeof given !== 'string') VERSION_FIELDS(name, given);
-  const version = parseVersion(typeof given === 'object' ? formatVersion(given) : String(given));
-  if (version !== undefined) return version;
-  throw new TypeError(`${name} is not a version: pass the version from a read or write`);
 }

@@ -22,6 +22,7 @@ import { requestRefusal } from '../input/requests.js';
 import { reportWarning, type ClientOptions, type ReadOptions } from '../options.js';
 import { allRoutes, connectedRoute, isLocal, type RouteSources } from '../policies/route-policy.js';
 import { activeTracer, traced, type ClientConnection } from '../transport.js';
+import { addResultTexts } from '../versions.js';
 import { LimitGates } from './limit-gates.js';
 import { clientClosed, OpenCalls } from './open-calls.js';
 import type { OperationCall, OperationContext, OperationStats } from './operation-context.js';
@@ -146,6 +147,7 @@ export class Dispatcher {
       const end = await new Promise<ClientResult | KvError>((resolve) => {
         this.send(call, resolve);
       });
+      addResultTexts(end);
       if (!(end instanceof KvError)) return end;
       // The error was created in the reply handler. Recapture its stack so that it shows the caller.
       Error.captureStackTrace(end);

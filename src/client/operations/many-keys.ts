@@ -1,11 +1,13 @@
 import { KvError } from '../../core/errors.js';
-import { abridge } from '../../stdx/abridge.js';
+import { abridge, LOGGED_KEY_BYTES } from '../../stdx/abridge.js';
 import { toHex } from '../../stdx/bytes.js';
 import { shareClass } from '../../stdx/share-class.js';
 import { bytesOf, type BytesLike } from '../input/arguments.js';
 
 /** Maximum concurrent keys per call. The client's window decides how many of them are in flight. */
 const AT_ONCE = 2048;
+/** The most failures or results that a logged error lists. */
+const LOGGED = 5;
 
 /** A failed key, as the caller passed it, and its error. */
 export interface KeyFailure {
@@ -42,12 +44,22 @@ export class KvManyError<T = unknown> extends KvError {
     this.name = 'KvManyError';
     this.failures = failures;
     this.results = results;
-    abridge(this, 'failures');
-    abridge(this, 'results');
+    abridge(this, 'failures', {
+      isLogged: failures.length <= LOGGED && failures.every(hasShortKey),
+    });
+    abridge(this, 'results', { isLogged: results.length <= LOGGED && !results.some(hasValue) });
   }
 }
 
 shareClass(KvManyError, 'kv.KvManyError');
+
+function hasValue(result: unknown): boolean {
+  return (result as { readonly value?: unknown } | undefined)?.value !== undefined;
+}
+
+function hasShortKey({ key }: KeyFailure): boolean {
+  return (typeof key === 'string' ? key.length : key.byteLength) <= LOGGED_KEY_BYTES;
+}
 
 /** A key as the caller passed it, and a copy of its bytes. */
 export interface GivenKey {

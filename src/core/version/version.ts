@@ -4,7 +4,10 @@ export interface Stamp {
   readonly logical: number;
 }
 
-/** A timestamp and its writer's 64-bit id, as two unsigned 32-bit halves. Totally ordered. */
+/**
+ * A timestamp and its writer's 64-bit id, as two unsigned 32-bit halves. Totally ordered. For one that
+ * the library returns, `String(version)` gives its text.
+ */
 export interface Version extends Stamp {
   readonly writerHi: number;
   readonly writerLo: number;

@@ -34,9 +34,14 @@ it('a message that several nodes gave appears once', () => {
   expect(mergeErrors(errors).message).toBe('the node is draining (2 times); n2 is starting');
 });
 
-it('the details that are not printed can be read, copied and serialised', () => {
+it('the details that are not printed can be read, and the short ones copied and serialised', () => {
   expect(many.cause).toBe(one);
   expect(Object.fromEntries(Object.entries(many))).toMatchObject({ replicas });
-  const copy = JSON.parse(JSON.stringify(many)) as KvManyError;
-  expect([copy.failures.length, copy.results.length, copy.cause]).toEqual([501, 900, undefined]);
+  expect([many.failures.length, many.results.length]).toEqual([501, 900]);
+  expect(Object.keys(many).filter((name) => /failures|results|cause/.test(name))).toEqual([]);
+  const few = new KvManyError([{ key: 'k', error: one }], [undefined, { kind: 'written' }]);
+  expect(JSON.parse(JSON.stringify(few))).toMatchObject({
+    failures: [{ key: 'k' }],
+    results: [null, { kind: 'written' }],
+  });
 });

@@ -80,7 +80,7 @@ describe('a key or a value', () => {
   });
 
   it.each<readonly [given: unknown, message: string]>([
-    [5, 'the number 5: use String(...)'],
+    [5, 'a number: use String(...)'],
     [undefined, 'undefined'],
     [null, 'null'],
     [true, 'a boolean'],

@@ -74,7 +74,7 @@ describe('many keys in one call', () => {
     const { client } = nodes;
     const wanted = 'must be a string, a Uint8Array or an ArrayBuffer, not';
     for (const [call, reported] of [
-      [() => client.getMany(untyped(['a', 5])), `keys[1] ${wanted} the number 5: use String(...)`],
+      [() => client.getMany(untyped(['a', 5])), `keys[1] ${wanted} a number: use String(...)`],
       [() => client.getMany(untyped('abc')), 'keys must be an array or a Set'],
       [() => client.getMany('a', untyped('b')), 'keys must be an array or a Set'],
       [() => client.deleteMany(untyped(null)), 'keys must be an array or a Set'],
