@@ -48,6 +48,11 @@ export function expiredPath(folder: string): string {
   return `${folder}/EXPIRED`;
 }
 
+/** Names the file that says that the folder is on its node's data disk. */
+export function reservePath(folder: string): string {
+  return `${folder}/RESERVE`;
+}
+
 /** Returns undefined for any file that is not a manifest. */
 export function parseManifestName(name: string): { id: string; stage: ManifestStage } | undefined {
   const stage = STAGES.find((one) => name.endsWith(`.${one}`));

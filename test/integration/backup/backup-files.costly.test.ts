@@ -221,7 +221,7 @@ it('rejects a copy that reads back differently', async () => {
   await expect(store(manifestOf(1, [1]), { paced })).rejects.toThrow('differs from its original');
   expect(existsSync(pathOf(1))).toBe(false);
   await files.discard(place, idOf(1), { mayLink: false });
-  expect(readdirSync(folder, { recursive: true })).toEqual(['segments']);
+  expect(readdirSync(folder, { recursive: true })).toEqual(['RESERVE', 'segments']);
 });
 
 it('keeps the reserve of the data disk, and stays out of the store', async () => {
@@ -261,7 +261,7 @@ it('keeps the copies of a backup that is given up, but not its links', async () 
   expect(await readBackups(place.dir)).toMatchObject([{ id: idOf(2), state: 'unfinished' }]);
   expect(await store(manifestOf(3, [1, 2, 3]), { mayLink: true })).toBe('reused reused linked');
   await files.discard(place, idOf(3), { mayLink: true });
-  expect(readdirSync(folder, { recursive: true })).toEqual(['segments']);
+  expect(readdirSync(folder, { recursive: true })).toEqual(['RESERVE', 'segments']);
 });
 
 it.each([

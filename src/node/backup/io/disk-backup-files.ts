@@ -1,5 +1,5 @@
 import { access, constants, link, mkdir, stat } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import type { BackupSpec } from '../../../core/backup/backup-spec.js';
 import { type BackupSegment, type Manifest } from '../../../core/backup/manifest.js';
 import { badUsage, KvError } from '../../../core/errors.js';
@@ -42,6 +42,7 @@ import {
   writeBytes,
   writeManifest,
 } from '../../../host/backup/manifest-files.js';
+import { largestReserve, noteReserve } from '../../../host/backup/reserve-note.js';
 import { eachFileName, listPool } from '../../../host/backup/segment-pool.js';
 import { makeDirectory, makePrivateDirectory, syncDirectory } from '../../../host/directories.js';
 import { fileFailure, unlessMissing } from '../../../host/file-errors.js';
@@ -102,8 +103,11 @@ export class DiskBackupFiles implements BackupFiles {
 
   async prepare(place: BackupPlace): Promise<void> {
     await this.#withFolder(place, async (folder, target) => {
-      if (folder.isDirectory) await this.#prepareDirectory(place.dir, folder.path);
-      else {
+      if (folder.isDirectory) {
+        await this.#prepareDirectory(place.dir, folder.path);
+        const isOnDataDisk = await this.#isOnDataDisk(folder);
+        await noteReserve(folder.path, isOnDataDisk ? this.#parts.diskReserveBytes : undefined);
+      } else {
         // Write and remove an empty object, so that missing rights fail the backup before it
         // copies.
         await writeBytes(folder, draftPath(folder.name), new Uint8Array(0));
@@ -167,7 +171,7 @@ export class DiskBackupFiles implements BackupFiles {
     });
   }
 
-  async copy(place: BackupPlace, segment: BackupSegment, transfer: Transfer): Promise<void> {
+  async copy(place: BackupPlace, segment: BackupSegment, given: Transfer): Promise<void> {
     const { bytes } = segment;
     const source = this.#sourceOf(segment);
     await stat(source).catch((error: unknown) => {
@@ -175,7 +179,7 @@ export class DiskBackupFiles implements BackupFiles {
     });
     await this.#withFolder(place, async (folder) => {
       const isOnDataDisk = await this.#isOnDataDisk(folder);
-      if (isOnDataDisk) await this.#checkReserve(folder.path, bytes);
+      const transfer = await this.#aboveReserve(folder, bytes, given);
       if (hasPlainFiles(folder)) {
         await copySegment({ source, target: segmentPath(folder.path, segment), bytes }, transfer);
         await syncDirectory(segmentsFolder(folder.path));
@@ -318,25 +322,49 @@ export class DiskBackupFiles implements BackupFiles {
 
   /**
    * Whether an aborted part keeps its segments for the next backup. On the data disk, links are not
-   * kept because they are quick to make again, and copies are kept only while the disk has room.
+   * kept because they are quick to make again, and copies are kept only while the disk has room. On
+   * another node's data disk, nothing is kept.
    */
   async #isWorthKeeping(folder: BackupFolder, id: string, mayLink: boolean): Promise<boolean> {
     if (await this.#isOnDataDisk(folder)) {
       const spareBytes = (await volumeOf(folder.path)).freeBytes - this.#parts.diskReserveBytes;
       if (mayLink || spareBytes < LOG_LIMITS.segmentBytes.max) return false;
-    }
+    } else if ((await this.#reserveOf(folder)) !== undefined) return false;
     const own = await unlistedFiles(folder, id);
     return !(own instanceof KvError) && own.size > 0;
   }
 
-  /** A copy on the data disk must not make the node reject writes. */
-  async #checkReserve(folder: string, bytes: number): Promise<void> {
-    const { freeBytes } = await volumeOf(folder);
-    if (freeBytes - bytes >= this.#parts.diskReserveBytes) return;
-    throw new KvError(
-      'KV_IO_FAILED',
-      `${folder} is on the data disk, which has only ${formatSize(freeBytes)} free: copy to another disk`,
-    );
+  /** Returns the space that a copy must leave free, if the folder is on the data disk of any node. */
+  async #reserveOf(folder: BackupFolder): Promise<number | undefined> {
+    if (!folder.isDirectory) return undefined;
+    const noted = await largestReserve(dirname(folder.path));
+    if (!(await this.#isOnDataDisk(folder))) return noted;
+    return Math.max(this.#parts.diskReserveBytes, noted ?? 0);
+  }
+
+  /**
+   * A copy on a data disk must not make its node reject writes. Others may copy there too, so the
+   * returned transfer checks again after each step.
+   */
+  async #aboveReserve(folder: BackupFolder, bytes: number, transfer: Transfer): Promise<Transfer> {
+    const reserveBytes = await this.#reserveOf(folder);
+    if (reserveBytes === undefined) return transfer;
+    const check = async (comingBytes: number): Promise<void> => {
+      const { freeBytes } = await volumeOf(folder.path);
+      if (freeBytes - comingBytes >= reserveBytes) return;
+      throw new KvError(
+        'KV_IO_FAILED',
+        `${folder.path} is on the data disk of a node, which has only ${formatSize(freeBytes)} free: copy to another disk`,
+      );
+    };
+    await check(bytes);
+    return {
+      ...transfer,
+      paced: async (stepBytes, step, usesDisk) => {
+        await transfer.paced(stepBytes, step, usesDisk);
+        if (stepBytes > 0) await check(0);
+      },
+    };
   }
 }
 

@@ -5,7 +5,13 @@ import { KvError } from '../../../core/errors.js';
 import type { BackupPlace, Pruned, Retention, RetentionScope } from '../../../env/backup-files.js';
 import type { BackupFolder, BackupTarget } from '../../../host/backup/backup-target.js';
 import { deleteParts } from '../../../host/backup/delete-parts.js';
-import { draftPath, expiredPath, nodeFolder, segmentsFolder } from '../../../host/backup/layout.js';
+import {
+  draftPath,
+  expiredPath,
+  nodeFolder,
+  reservePath,
+  segmentsFolder,
+} from '../../../host/backup/layout.js';
 import { listManifests, readManifests, writeBytes } from '../../../host/backup/manifest-files.js';
 import {
   holdCovers,
@@ -138,7 +144,9 @@ async function pruneLeft(
     if (ids.length === 0) return ids;
     await remove(folder, ids);
     if (ids.length === scheduled.length)
-      await folder.store.remove([expiredPath(folder.name), draftPath(folder.name)]);
+      await folder.store.remove(
+        [expiredPath, draftPath, reservePath].map((pathOf) => pathOf(folder.name)),
+      );
     if (folder.isDirectory)
       for (const path of [segmentsFolder(folder.path), folder.path]) await removeIfEmpty(path);
     return ids;

@@ -5,7 +5,13 @@ import { isDeepStrictEqual } from 'node:util';
 import type { PinnedSpace } from '../../../core/views/pinned-views.js';
 import type { MeasurePinnedFiles } from '../../../env/pinned-files.js';
 import { knownBackupDirs } from '../../../host/backup/known-dirs.js';
-import { nodeFolder, parseFolderName, segmentsFolder } from '../../../host/backup/layout.js';
+import {
+  nodeFolder,
+  parseFolderName,
+  reservePath,
+  segmentsFolder,
+} from '../../../host/backup/layout.js';
+import { notedReserve } from '../../../host/backup/reserve-note.js';
 import { errorCode } from '../../../stdx/as-error.js';
 import { LOG_FOLDER, SHARD_FOLDER } from '../../format.js';
 import { segmentName } from '../../log/segment.js';
@@ -60,13 +66,11 @@ export class PinnedFiles {
     const found: PinnedSpace[] = [];
     for (const path of new Set([...known, ...this.#nearby])) {
       const space = { kind: 'backup', path, bytes: 0, sharedBytes: 0 };
-      const folders = ((await unlessAbsent(readdir(path))) ?? [])
-        .filter((name) => parseFolderName(name)?.nodeId === node.nodeId)
-        .map((name) => join(path, name));
+      const folders = await foldersCountedBy(node, path);
       for (const part of [...folders, ...folders.map(segmentsFolder)])
         for await (const [name, file] of filesIn(part, dev)) {
           cost.files += 1;
-          if (seen.has(file.ino)) continue;
+          if (seen.has(file.ino) || join(part, name) === reservePath(part)) continue;
           seen.add(file.ino);
           space[(await this.#isInLog(name, file)) ? 'sharedBytes' : 'bytes'] += Number(file.size);
         }
@@ -92,6 +96,21 @@ export class PinnedFiles {
     if (nlink === 1n || Number.isNaN(number)) return false;
     return (await statOf(join(this.#dataDir, LOG_FOLDER, segmentName(number))))?.ino === ino;
   }
+}
+
+/** Lists a node's own folders in a backup directory. On its data disk, it adds those of nodes with other disks. */
+async function foldersCountedBy({ nodeId }: Node, dir: string): Promise<readonly string[]> {
+  const own: string[] = [];
+  const others: string[] = [];
+  for (const name of (await unlessAbsent(readdir(dir))) ?? []) {
+    const owner = parseFolderName(name)?.nodeId;
+    if (owner !== undefined) (owner === nodeId ? own : others).push(join(dir, name));
+  }
+  let isOnDataDisk = false;
+  for (const folder of own) isOnDataDisk ||= (await notedReserve(folder)) !== undefined;
+  for (const folder of isOnDataDisk ? others : [])
+    if ((await notedReserve(folder)) === undefined) own.push(folder);
+  return own;
 }
 
 async function folderSpace(kind: string, path: string, dev: bigint): Promise<PinnedSpace> {
