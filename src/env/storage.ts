@@ -22,13 +22,13 @@ export type BatchOperation =
       readonly removal?: RecordRemoval | undefined;
     };
 
-/** The group of all unowned ranges. The group of a dropped namespace is its id. */
-export const UNOWNED_GROUP = 0;
+/** Identifies a cleanup: that of all unowned ranges, or that of a dropped namespace, by its id. */
+export type RemovalGroup = 'unowned' | number;
 
 /** Says that a record is removed with its whole range. */
 export interface RecordRemoval {
-  /** Identifies the cleanup whose garbage the record becomes. */
-  readonly group: number;
+  /** The cleanup whose garbage the record becomes. */
+  readonly group: RemovalGroup;
   /** Saves the lookups, unless the record has changed since. */
   readonly seen?: SeenEntry | undefined;
 }
@@ -138,16 +138,20 @@ export interface Storage {
   close(): Promise<void>;
 }
 
+export interface BatchOptions {
+  readonly sync: boolean;
+  /** Only these bytes, by default all, wait for a collector that has fallen behind the garbage. */
+  readonly churnBytes?: number;
+  /** The share of the batch that is upkeep, which never waits in a batch. By default 0. */
+  readonly upkeepShare?: number;
+}
+
 /**
  * The ordered map that holds a node's records. Its values are in a record log, and a plain `Storage`
  * is its index. Every write is durable when it resolves, with or without `sync`.
  */
 export interface RecordStorage extends Storage {
-  /** Only the batch's `churnBytes`, by default all, wait for a collector that has fallen behind. */
-  write(
-    batch: readonly BatchOperation[],
-    options: { readonly sync: boolean; readonly churnBytes?: number },
-  ): Promise<void>;
+  write(batch: readonly BatchOperation[], options: BatchOptions): Promise<void>;
   /**
    * Returns the head that identifies a record, without reading its value. A small value is returned
    * whole. `forWrite` signals that the key is about to be written.
@@ -205,7 +209,7 @@ export interface CheckedPart {
 
 /** The key ranges of one namespace that a cleanup removes. */
 export interface RemovedRanges {
-  readonly group: number;
+  readonly group: RemovalGroup;
   readonly namespace: number;
   readonly ranges: readonly KeyBounds[];
 }
@@ -215,24 +219,44 @@ export type Discard = (keys: readonly Uint8Array[]) => Promise<void>;
 
 /** The garbage that one cleanup has left in the log. */
 export interface GroupGarbage {
-  readonly group: number;
+  readonly group: RemovalGroup;
   readonly bytes: number;
-  /** Since startup. */
-  readonly freedBytes: number;
   readonly isCollecting: boolean;
 }
 
-/** Lets a record log free whole ranges cheaply. The store's writer removes their records. */
+/** What becomes of a cleanup's garbage. */
+export interface GarbageOutlook {
+  /** Since startup. */
+  readonly freedBytes: number;
+  /** What the cleanup will still free. */
+  readonly leftBytes: number;
+  /** What it leaves to the usual collection, because a rewrite would cost too much. */
+  readonly stayingBytes: number;
+}
+
+/** The log's side of a `Removal`, which calls the first three methods in this order. */
 export interface LogRemovals {
   /** Keeps the collector from copying these records, until the returned function is called. */
   announce(removed: RemovedRanges, discard: Discard): () => void;
   /** Call it when the ranges are empty. @throws KvError KV_STORE_FAILED */
   finish(removed: RemovedRanges): Promise<void>;
   /** Starts to collect a group's garbage. Call it when nothing is left to remove, also after a restart. */
-  collect(group: number): void;
+  collect(group: RemovalGroup): void;
   groups(): readonly GroupGarbage[];
-  /** Returns the live bytes of the segments that hold a group's garbage. */
-  liveBytesBeside(group: number): number;
+  /** Takes the `unremovedBytes` to lie where the garbage so far does. It also knows the groups that ended last. */
+  outlook(group: RemovalGroup, unremovedBytes: number): GarbageOutlook;
+}
+
+/** The free space as the log's collector sees it. */
+export interface LogRoom {
+  /** An estimate. It is infinite if the disk does not report it. */
+  readonly freeBytes: number;
+  /** Bytes that the collector has copied out of a segment that it is about to delete. */
+  readonly borrowedBytes: number;
+  /** The free space without which a compaction of the index may fail. */
+  readonly indexBytes: number;
+  /** Whether upkeep has stopped until other files make room. */
+  readonly isExhausted: boolean;
 }
 
 /** Maintenance operations on a record log. */
@@ -259,8 +283,9 @@ export interface LogUpkeep {
   batchBytes(): number;
   /** The garbage above the limit at which writers wait for the collector. */
   excessBytes(): number;
-  /** Bytes that garbage collection has copied out of a segment that it is about to delete. */
-  borrowedBytes(): number;
+  room(): LogRoom;
+  /** Whether a removal, sweep or purge may write now. On a nearly full disk they take turns with the collector. */
+  admitsUpkeep(): boolean;
   /** The hold that an earlier process persisted. The caller must release it. */
   persistedHold(): SegmentHold | undefined;
   /** Bytes of collected segments that stay until a running backup has stored them. */

@@ -2706,6 +2706,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
           field: [
             {"name":"rows","number":1,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.JobProgress","jsonName":"rows"},
             {"name":"garbage_bytes","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"garbageBytes"},
+            {"name":"ended","number":3,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.JobProgress","jsonName":"ended"},
           ],
         },
         {

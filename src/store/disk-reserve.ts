@@ -14,13 +14,20 @@ import type { PinnedSpaceWatch } from './pinned-space.js';
  */
 export type SpaceUse = 'write' | 'move' | 'delete';
 
-/** The shares of the working room (see `#workingBytes`) that each use must leave free. */
+/** The shares of the working room (see `workingBytesOf`) that each use must leave free. */
 const LEFT_SHARE = { move: 1 / 2, delete: 1 / 8 };
 /** Writes resume when this share of the working room is free above the reserve. */
 const RESUME_SHARE = 1 / 4;
+/** Deletes also leave this many times the room that the index needs, so that upkeep can follow them. */
+const INDEX_ROOMS = 1.25;
 const MIN_WORKING_BYTES = 16 * 1024 * 1024;
 /** Free space is checked early once records may have used this share of what was left for them. */
 const UNCHECKED = { share: 1 / 4, minBytes: 64 * 1024 };
+
+/** Returns the working room: the part of the reserve that a log of this size can need for its own upkeep. */
+export function workingBytesOf(reserveBytes: number, logBytes: number): number {
+  return Math.min(reserveBytes, Math.max(MIN_WORKING_BYTES, logBytes));
+}
 
 type Engine = Pick<RecordStorage, 'logFigures' | 'logUpkeep'>;
 
@@ -130,10 +137,8 @@ export class DiskReserve {
     void pinned.refresh();
   }
 
-  /** The part of the reserve that a store of this size can need for its own upkeep. */
   #workingBytes(): number {
-    const logBytes = this.#engine?.logFigures().bytes ?? 0;
-    return Math.min(this.#parts.reserveBytes, Math.max(MIN_WORKING_BYTES, logBytes));
+    return workingBytesOf(this.#parts.reserveBytes, this.#engine?.logFigures().bytes ?? 0);
   }
 
   #resumeBytes(): number {
@@ -141,7 +146,13 @@ export class DiskReserve {
   }
 
   #hasRoom(use: keyof typeof LEFT_SHARE): boolean {
-    return (this.#freeBytes ?? Infinity) >= this.#workingBytes() * LEFT_SHARE[use];
+    return (this.#freeBytes ?? Infinity) >= this.#leftBytes(use);
+  }
+
+  /** The free space that a use must leave. */
+  #leftBytes(use: keyof typeof LEFT_SHARE): number {
+    const indexBytes = this.#engine?.logUpkeep().room().indexBytes ?? 0;
+    return Math.max(this.#workingBytes() * LEFT_SHARE[use], indexBytes * INDEX_ROOMS);
   }
 
   /** Checks free space now, then every few seconds. */
@@ -194,7 +205,7 @@ export class DiskReserve {
   }
 
   #borrowedBytes(): number {
-    return this.#engine?.logUpkeep().borrowedBytes() ?? 0;
+    return this.#engine?.logUpkeep().room().borrowedBytes ?? 0;
   }
 
   /** The collector may borrow up to half of the reserve without stopping writes. */
@@ -207,7 +218,7 @@ export class DiskReserve {
       this.#isLow = false;
       this.#emitEvent('info', `disk space is available again; accepting writes`);
     }
-    const limitBytes = this.#isLow ? this.#workingBytes() * LEFT_SHARE.delete : reserveBytes;
+    const limitBytes = this.#isLow ? this.#leftBytes('delete') : reserveBytes;
     this.#uncheckedBytes += Math.max(
       UNCHECKED.minBytes,
       (freeBytes - limitBytes) * UNCHECKED.share,

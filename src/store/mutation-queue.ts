@@ -1,6 +1,7 @@
 import { STORE_LIMITS } from '../core/store-limits.js';
 import { FifoQueue } from '../stdx/fifo-queue.js';
 import type { CheckedRecord, Mutation, PendingMutation } from './mutation.js';
+import { isUpkeep } from './upkeep-gate.js';
 
 /** The current size of a batch. */
 export interface BatchLoad {
@@ -54,7 +55,7 @@ export class MutationQueue {
 
   /**
    * Returns the next mutation that fits a batch with this load, if any. An empty batch accepts any
-   * size. A lane stops once it has put `laneBytes` into the batch.
+   * size. A lane stops once it has put `laneBytes` into the batch, except for upkeep.
    */
   next(
     load: BatchLoad,
@@ -66,7 +67,9 @@ export class MutationQueue {
         ? undefined
         : take(this.#live, room - this.#keptBytes());
     if (live !== undefined) return { pending: live, priority: 'live' };
-    if (load.sizeBytes - load.liveBytes >= laneBytes) return undefined;
+    const head = this.#background.items.peek();
+    if (head === undefined) return undefined;
+    if (load.sizeBytes - load.liveBytes >= laneBytes && !isUpkeep(head)) return undefined;
     const alone = this.#live.items.size === 0 && load.liveBytes === 0;
     if (!alone && this.#creditBytes <= 0) return undefined;
     const background = take(this.#background, room);

@@ -1,7 +1,7 @@
 import type { KvError } from '../core/errors.js';
 import type { RecordHead, StoredRecord } from '../core/version/record.js';
 import type { Version } from '../core/version/version.js';
-import type { BatchOperation, RecordRemoval } from '../env/storage.js';
+import type { BatchOperation, RecordRemoval, RemovalGroup } from '../env/storage.js';
 import type { SpaceUse } from './disk-reserve.js';
 
 /** A record to merge into the store. */
@@ -27,7 +27,7 @@ export interface Mutation {
 
 /** The outcome of a mutation. Every outcome except `overloaded` and `failed` is durable. */
 export type ApplyOutcome =
-  /** The store holds the record or, for a repair, a newer one. `isNew`: it had only older versions. */
+  /** The store holds the record or, for a repair, a newer one. `isNew`: it had only older versions, or a removal found a record. */
   | { readonly kind: 'written'; readonly isNew?: true }
   /** The store holds a newer version. Nothing was applied. */
   | { readonly kind: 'superseded'; readonly version: Version }
@@ -61,7 +61,9 @@ type Refusal = () => KvError | undefined;
 /** Records that are removed with their whole range, whatever they hold. */
 export interface BulkRemoval {
   /** The cleanup whose garbage they become. */
-  readonly group: number;
+  readonly group: RemovalGroup;
+  /** The collector has asked for it, so it does not wait for the collector. */
+  readonly isDiscard: boolean;
   readonly deadlineMs: number;
   /** A `Refusal` for the records at a token. */
   readonly refuses: ((token: number) => KvError | undefined) | undefined;

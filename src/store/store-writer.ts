@@ -282,8 +282,9 @@ export class StoreWriter {
     operations.push(...markers.stamp());
     const sequence = markers.last;
     const startMs = clock.monotonicMs();
+    const churnBytes = this.#syncing?.churnBytes() ?? 0;
     void storage
-      .write(operations, { sync: true, churnBytes: this.#syncing?.churnBytes() ?? 0 })
+      .write(operations, { sync: true, churnBytes, upkeepShare: this.#syncing?.upkeepShare ?? 0 })
       .then(
         () => {
           this.#sequence = sequence;

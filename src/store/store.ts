@@ -51,6 +51,7 @@ import { STORE_OPTIONS } from './store-options.js';
 import { StoreReader } from './store-reader.js';
 import { closing, garbled, newerFormat } from './store-refusals.js';
 import { sizeOf, StoreWriter } from './store-writer.js';
+import { UpkeepGate } from './upkeep-gate.js';
 import type { BatchRules } from './write-batch.js';
 
 /** The storage engine operations that maintenance jobs use. */
@@ -78,6 +79,7 @@ export class Store {
   readonly #storage: RecordStorage;
   readonly #recovered: RecoveredShard;
   readonly #writer: StoreWriter;
+  readonly #upkeep: UpkeepGate;
   readonly #reader: StoreReader;
   readonly #options: StorageOptions;
   readonly #size: RecordBytes;
@@ -153,6 +155,7 @@ export class Store {
         this.#faults.reportFailedWrite(error);
       },
     });
+    this.#upkeep = new UpkeepGate({ clock, storage, writer: this.#writer });
     this.#reader = new StoreReader({ storage, clock, meter, rules }, this.#options.diskReads);
     watermarks.writeWith((operations) => writeWithRetry(this, operations, clock));
   }
@@ -322,7 +325,7 @@ export class Store {
       const { expected, deadlineMs, refuses } = change;
       const sizeBytes = dataKey.length + (by?.encoded.length ?? 0) + QUEUE_OVERHEAD;
       const pending = { dataKey, expected, by, deadlineMs, refuses, sizeBytes, done };
-      this.#writer.enqueue({ kind: 'swap', ...pending }, 'background');
+      this.#upkeep.pass({ kind: 'swap', ...pending });
     }
   }
 
@@ -332,7 +335,7 @@ export class Store {
    */
   remove(
     records: readonly (SeenEntry | Uint8Array)[],
-    { group, deadlineMs, refuses }: BulkRemoval,
+    { group, isDiscard, deadlineMs, refuses }: BulkRemoval,
   ): Promise<readonly ApplyOutcome[]> {
     const error = this.#refusal();
     if (error !== undefined) return Promise.resolve(records.map(() => ({ kind: 'failed', error })));
@@ -340,20 +343,19 @@ export class Store {
       const record = records[at]!;
       const isKey = record instanceof Uint8Array;
       const dataKey = isKey ? record : record.key;
-      this.#writer.enqueue(
-        {
-          kind: 'swap',
-          dataKey,
-          expected: 'any',
-          by: undefined,
-          removal: { group, seen: isKey ? undefined : record },
-          deadlineMs,
-          refuses: refuses && (() => refuses(tokenOfData(dataKey))),
-          sizeBytes: dataKey.length + QUEUE_OVERHEAD,
-          done,
-        },
-        'background',
-      );
+      const pending = {
+        kind: 'swap',
+        dataKey,
+        expected: 'any',
+        by: undefined,
+        removal: { group, seen: isKey ? undefined : record },
+        deadlineMs,
+        refuses: refuses && (() => refuses(tokenOfData(dataKey))),
+        sizeBytes: dataKey.length + QUEUE_OVERHEAD,
+        done,
+      } as const;
+      if (isDiscard) this.#writer.enqueue(pending, 'background');
+      else this.#upkeep.pass(pending);
     });
   }
 
@@ -365,18 +367,17 @@ export class Store {
       const { operations, records, priority, deadlineMs, refuses } = write;
       let sizeBytes = sizeOf(operations) + QUEUE_OVERHEAD;
       for (const { record } of records ?? []) sizeBytes += record.encodedBytes;
-      this.#writer.enqueue(
-        {
-          kind: 'system',
-          operations,
-          records,
-          deadlineMs,
-          refuses,
-          sizeBytes,
-          done,
-        },
-        priority,
-      );
+      const pending = {
+        kind: 'system',
+        operations,
+        records,
+        deadlineMs,
+        refuses,
+        sizeBytes,
+        done,
+      } as const;
+      if (priority === 'live') this.#writer.enqueue(pending, priority);
+      else this.#upkeep.pass(pending);
     }
   }
 
@@ -548,6 +549,7 @@ export class Store {
   async close(): Promise<void> {
     const isClean = this.#refusal() === undefined;
     this.#closing = true;
+    this.#upkeep.close();
     await this.#writer.drained();
     const operations = isClean ? this.siblings.atClose() : [];
     // The writer reports a failure, after which the next run draws new writer ids.

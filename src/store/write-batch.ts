@@ -21,6 +21,7 @@ import type {
   PendingSystem,
   PendingUpdate,
 } from './mutation.js';
+import { isUpkeep } from './upkeep-gate.js';
 import { decodeHead, type Raw } from './read-many.js';
 import type { RecordCache } from './record-cache.js';
 import type { RecordChange } from './record-change.js';
@@ -82,6 +83,7 @@ export class WriteBatch implements BatchLoad {
   #undecided: Slot[] = [];
   #sizeBytes = 0;
   #liveBytes = 0;
+  #upkeepBytes = 0;
   #mutations = 0;
   #heldBytes = 0;
   #isWanted = false;
@@ -96,6 +98,11 @@ export class WriteBatch implements BatchLoad {
 
   get liveBytes(): number {
     return this.#liveBytes;
+  }
+
+  /** The share of the batch that is upkeep. */
+  get upkeepShare(): number {
+    return this.#upkeepBytes / Math.max(1, this.#sizeBytes);
   }
 
   /** Number of keys still to be read. */
@@ -128,6 +135,7 @@ export class WriteBatch implements BatchLoad {
     this.#sizeBytes += pending.sizeBytes;
     if (pending.kind === 'update') this.#sizeBytes += pending.heldBytes;
     if (priority === 'live') this.#liveBytes += pending.sizeBytes;
+    else if (isUpkeep(pending)) this.#upkeepBytes += pending.sizeBytes;
     this.#mutations += 1;
     if (pending.kind === 'system') this.#addSystem(pending, before);
     else this.#addToSlot(pending, before, priority === 'background');
@@ -448,5 +456,5 @@ function swap(
   slot.held = by;
   slot.removal = removal;
   slot.changed = true;
-  return WRITTEN;
+  return removal === undefined ? WRITTEN : NEWLY_WRITTEN;
 }

@@ -24,7 +24,8 @@ export function cleanupDriver(kind: CleanupKind): JobDriver {
     const { node = name, cleanups } = responses[0] ?? {};
     if (cleanups === undefined)
       throw unknownJob(id, `: ${name} runs a release before 0.8.0, which does not report it`);
-    const progress = cleanups.rows.find((one) => one.kind === kind) ?? endedCleanup(kind, node);
+    const known = [...cleanups.rows, ...cleanups.ended];
+    const progress = known.find((one) => one.kind === kind) ?? endedCleanup(kind, node);
     return { cluster: status.cluster, viewedFrom: node, progress, result: {}, text: () => '' };
   };
   const find = async ({ client, id }: JobCall): Promise<FoundJob> =>

@@ -116,11 +116,11 @@ export function renderJobRows(
 ): string {
   const unknown = missing.length === 0 ? '' : `; ${cleanText(silentText(missing))}`;
   if (rows.length === 0) return document([`no running jobs${unknown}`]);
-  // Scripts wait for this line.
+  // Scripts wait for these first words.
   const isIdle = rows.every(({ kind }) => isCleanup(kind));
   const problems = rows.filter(({ problem }) => problem !== '');
   return document([
-    ...(isIdle ? [`no running jobs${unknown}`, 'but nodes are still freeing space:'] : []),
+    ...(isIdle ? [`no running jobs except cleanups, which only free space${unknown}`] : []),
     ...renderLongTable(
       { columns: COLUMNS, rank: jobRank, first: "the cluster's own" },
       rows,

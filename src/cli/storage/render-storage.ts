@@ -2,6 +2,7 @@ import { jobLine } from '../../wording/job-progress.js';
 import { lostForGoodText, recoveryText } from '../../wording/recovery-text.js';
 import { corruptionText, unreadableText } from '../../core/views/damage-views.js';
 import {
+  garbageShareOf,
   migrationText,
   rebuiltText,
   stuckText,
@@ -128,7 +129,7 @@ const COLUMNS: readonly Column<Row>[] = [
   {
     title: 'GARBAGE',
     align: 'right',
-    cell: ({ log, view }) => (log === undefined ? UNKNOWN : formatShare(garbageShare(log, view))),
+    cell: ({ log }) => (log === undefined ? UNKNOWN : formatShare(garbageShareOf(log))),
     role: ({ log }) => (log !== undefined && log.stuckSegments > 0 ? 'warn' : undefined),
     drop: 1,
   },
@@ -157,12 +158,6 @@ const COLUMNS: readonly Column<Row>[] = [
   },
   { title: 'SCRUB', cell: ({ scrub, nowMs }) => scrubOf(scrub, nowMs), drop: 2 },
 ];
-
-/** Leaves out what the cleanups will free. */
-function garbageShare({ bytes, neededBytes }: LogFigures, { cleanups }: StorageView): number {
-  const otherBytes = bytes - neededBytes - (cleanups?.garbageBytes ?? 0);
-  return bytes === 0 ? 0 : Math.max(0, otherBytes) / bytes;
-}
 
 function toFreeBytes({ cleanups }: StorageView): number {
   return (cleanups?.rows ?? []).reduce((all, { done, total }) => all + total - done, 0);

@@ -57,3 +57,8 @@ export function migrationText({ leftBytes, waitsFor }: MigrationFigures): string
 export function rebuiltText(why: string): string {
   return `rebuilt its index from the record log: check the disk (${midSentence(why)})`;
 }
+
+/** The part of the log that was overwritten, deleted or removed. */
+export function garbageShareOf({ bytes, neededBytes }: LogFigures): number {
+  return bytes === 0 ? 0 : Math.max(0, bytes - neededBytes) / bytes;
+}

@@ -25,6 +25,8 @@ export interface StorageView {
 /** The jobs by which a node is giving space back. */
 export interface CleanupsView {
   readonly rows: readonly JobView[];
+  /** The last job of each kind, if it has ended since the node started. Empty before 0.9.0. */
+  readonly ended: readonly JobView[];
   /** The part of the log's garbage that they will free. */
   readonly garbageBytes: number;
 }

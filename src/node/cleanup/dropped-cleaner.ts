@@ -6,18 +6,16 @@ import { STORE_LIMITS } from '../../core/store-limits.js';
 import { DATA_KEYS, decodeDataKey } from '../../core/version/data-key.js';
 import type { NodeEnv } from '../../env/env.js';
 import { pause } from '../../env/pause.js';
-import { UNOWNED_GROUP } from '../../env/storage.js';
 import type { TaskGroup } from '../../env/task-group.js';
 import { PACE } from '../../pacing/pace-limits.js';
 import { UpkeepPacer } from '../../pacing/upkeep-pacer.js';
 import {
-  announceRemoval,
   dataBound,
-  removeData,
+  Removal,
   takeHeads,
   type BackgroundStore,
   type RemovalParts,
-  type RemovalRequest,
+  type RemovalPhase,
   type RemovalStore,
 } from '../../store/api/access.js';
 import type { MetadataService } from '../services.js';
@@ -42,8 +40,8 @@ export class DroppedCleaner {
   readonly #parts: DroppedCleanerParts;
   readonly #pace: UpkeepPacer;
   readonly #removal: RemovalParts;
-  /** The namespaces to remove, each with the function that ends its announcement. */
-  readonly #queue = new Map<number, () => void>();
+  /** By namespace. */
+  readonly #queue = new Map<number, Removal>();
   /** The namespaces of the last view. */
   #known: readonly Namespace[] = [];
   /** Interrupts the pause between searches. */
@@ -57,9 +55,9 @@ export class DroppedCleaner {
       name: 'kv_store_dropped_records_total',
       help: 'Records removed because their namespace was dropped.',
     });
-    const onRemoved: RemovalParts['onRemoved'] = (records, { namespace }) => {
+    const onRemoved: RemovalParts['onRemoved'] = (records, namespace) => {
       removed.inc(records);
-      progress.removedDropped(records, namespace);
+      progress.removed(namespace, namespace, records);
       this.#pace.advance(records);
     };
     this.#removal = { store, clock: env.clock, pace: this.#pace, onRemoved };
@@ -111,8 +109,8 @@ export class DroppedCleaner {
       .logUpkeep()
       .removals()
       .groups()
-      .filter(({ group, isCollecting }) => group !== UNOWNED_GROUP && !isCollecting);
-    for (const namespace of [...found, ...interrupted.map(({ group }) => group)])
+      .flatMap(({ group, isCollecting }) => (group === 'unowned' || isCollecting ? [] : group));
+    for (const namespace of [...found, ...interrupted])
       if (this.#isDropped(namespace)) this.#enqueue(namespace, undefined);
     return env.clock.monotonicMs() - startMs;
   }
@@ -125,26 +123,25 @@ export class DroppedCleaner {
 
   #enqueue(namespace: number, name: string | undefined): void {
     if (this.#queue.has(namespace)) return;
-    this.#queue.set(namespace, announceRemoval(this.#removal, requestOf(namespace)));
-    this.#parts.progress.foundDropped(namespace, name);
+    const { progress } = this.#parts;
+    const onPhase = (phase: RemovalPhase): void => progress.entered(namespace, phase);
+    // The mode of a namespace goes with it, so any may have Paxos state.
+    const request = { namespace, runs: [{ from: 0, to: SLOT_COUNT }], isSerial: true };
+    const removal = new Removal({ onPhase, ...this.#removal }, namespace, [request]);
+    removal.announce();
+    this.#queue.set(namespace, removal);
+    progress.foundDropped(namespace, name);
   }
 
   async #removeQueued(): Promise<void> {
-    const { env, store, progress, tasks } = this.#parts;
-    for (const [namespace, endAnnouncement] of this.#queue) {
+    const { env, tasks } = this.#parts;
+    for (const [namespace, removal] of this.#queue) {
       env.log.info('removing the records of a dropped namespace', { namespace });
-      await removeData(this.#removal, requestOf(namespace), tasks.signal);
+      await removal.run(tasks.signal);
       this.#queue.delete(namespace);
-      endAnnouncement();
-      store.engine.logUpkeep().removals().collect(namespace);
-      progress.clearedDropped(namespace);
     }
     this.#pace.caughtUp();
   }
-}
-
-function requestOf(namespace: number): RemovalRequest {
-  return { namespace, runs: [{ from: 0, to: SLOT_COUNT }], isDropped: true };
 }
 
 /**

@@ -5,17 +5,43 @@ import type { SlotRun } from '../../core/repair/slot-map.js';
 import { RING_SIZE, SLOT_SIZE, type Token } from '../../core/ring/token.js';
 import { tokenOfData } from '../../core/version/data-key.js';
 import type { Pacer } from '../../pacing/pacer.js';
-import { dataBound, takeEntries, type BackgroundStore } from '../../store/api/access.js';
+import {
+  dataBound,
+  dataOfSlots,
+  decodeHead,
+  takeHeads,
+  type Store,
+} from '../../store/api/access.js';
 
 /** Disk lookups per throttled step. */
 const LOOKUPS_PER_STEP = 16;
+/** The records of a range that are counted. Tokens spread the others as evenly as these. */
+const SAMPLE_RECORDS = 512;
 
 export interface UnownedRangeSearch {
-  readonly store: Pick<BackgroundStore, 'scan'>;
+  readonly store: Pick<Store, 'scanHeads' | 'counts'>;
   readonly pace: Pacer;
   readonly ownId: NodeId;
-  /** A cluster view with no plan in progress. */
-  readonly view: Pick<ClusterView, 'ring' | 'ownersOf'>;
+  /** During a plan, the node owns the ranges that it gains and those that it loses. */
+  readonly view: Pick<ClusterView, 'ring' | 'ownersOf'> & RangeView;
+}
+
+/** The unowned ranges of a namespace that still hold records. */
+export interface Leftovers {
+  readonly namespace: number;
+  readonly runs: readonly SlotRun[];
+  /** Estimates of their records, and of those that are no tombstones. */
+  readonly records: number;
+  readonly keys: number;
+}
+
+/** A cancelled plan leaves its ranges partly filled, so each is sampled. */
+interface Found {
+  readonly runs: SlotRun[];
+  records: number;
+  keys: number;
+  /** The keys that the samples have seen. */
+  countedKeys: number;
 }
 
 /** The result of one search step. */
@@ -35,19 +61,39 @@ export async function findUnownedRanges(
   search: UnownedRangeSearch,
   namespace: Namespace,
   signal: AbortSignal,
-): Promise<readonly SlotRun[]> {
-  const found: SlotRun[] = [];
+): Promise<Leftovers> {
+  const found: Found = { runs: [], records: 0, keys: 0, countedKeys: 0 };
   let token = foreignFrom(search, namespace, 0);
   while (token !== undefined && !signal.aborted) {
     const from = token;
     const page = await search.pace.work(signal, () => scanFrom(search, { namespace, from }, found));
     token = page.next;
   }
-  return found;
+  const { runs, records, keys, countedKeys } = found;
+  const kept =
+    keys === countedKeys
+      ? keys
+      : Math.max(countedKeys, Math.min(keys, keysIfFull(search, namespace, runs)));
+  return {
+    namespace: namespace.id,
+    runs,
+    keys: kept,
+    records: keys === 0 ? records : (records * kept) / keys,
+  };
 }
 
-/** Counts the slots of a namespace that a node owns. */
-export function ownedSlots(view: RangeView, namespace: Namespace, nodeId: NodeId): number {
+/** Bounds an estimate, which many keys with one hash tag can inflate: no range is fuller than the owned ones. */
+function keysIfFull(
+  { store, view, ownId }: UnownedRangeSearch,
+  namespace: Namespace,
+  runs: readonly SlotRun[],
+): number {
+  const slots = runs.reduce((sum, { from, to }) => sum + to - from, 0);
+  const keys = store.counts.of(namespace.id)?.keys ?? Infinity;
+  return (keys * slots) / (slots + ownedSlots(view, namespace, ownId));
+}
+
+function ownedSlots(view: RangeView, namespace: Namespace, nodeId: NodeId): number {
   const widths = rangesOfOwner(view, namespace, nodeId).map(({ start, end }) =>
     end > start ? end - start : RING_SIZE + end - start,
   );
@@ -57,20 +103,45 @@ export function ownedSlots(view: RangeView, namespace: Namespace, nodeId: NodeId
 async function scanFrom(
   search: UnownedRangeSearch,
   { namespace, from }: { readonly namespace: Namespace; readonly from: Token },
-  found: SlotRun[],
+  found: Found,
 ): Promise<SearchStep> {
   let token: Token | undefined = from;
   let sizeBytes = 0;
+  let records = 0;
   for (let lookups = 0; lookups < LOOKUPS_PER_STEP && token !== undefined; lookups++) {
     const range = { gte: dataBound(namespace.id, token), lt: dataBound(namespace.id, RING_SIZE) };
-    const [entry] = await takeEntries(search.store, { ...range, limit: 1 });
+    const [entry] = await takeHeads(search.store, { ...range, limit: 1 });
     if (entry === undefined) return { next: undefined, sizeBytes };
-    sizeBytes += entry.key.length + entry.value.length;
+    sizeBytes += entry.key.length + entry.head.bytes.length;
     const at = tokenOfData(entry.key);
-    if (!isOwn(search, namespace, at)) add(found, runAround(search, at));
+    if (!isOwn(search, namespace, at))
+      records += await sample(search, { namespace, run: runAround(search, at) }, found);
     token = foreignFrom(search, namespace, endAfter(search, at));
+    if (records >= SAMPLE_RECORDS) break;
   }
   return { next: token, sizeBytes };
+}
+
+/** Adds a range and its estimates to what was found, and returns the number of records read. */
+async function sample(
+  { store }: UnownedRangeSearch,
+  { namespace, run }: { readonly namespace: Namespace; readonly run: SlotRun },
+  found: Found,
+): Promise<number> {
+  const entries = await takeHeads(store, {
+    limit: SAMPLE_RECORDS,
+    ...dataOfSlots(namespace.id, run),
+  });
+  const heads = entries.map(({ key, head }) => decodeHead(key, head));
+  const keys = heads.filter((head) => typeof head !== 'object' || !head.tombstone).length;
+  const last = entries[SAMPLE_RECORDS - 1];
+  const sampledSlots = last && (tokenOfData(last.key) + 1) / SLOT_SIZE - run.from;
+  const scale = sampledSlots === undefined ? 1 : (run.to - run.from) / sampledSlots;
+  add(found.runs, run);
+  found.records += scale * entries.length;
+  found.keys += scale * keys;
+  found.countedKeys += keys;
+  return entries.length;
 }
 
 /**

@@ -5,28 +5,29 @@ import { STORE_LIMITS } from '../../core/store-limits.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
 import { pause } from '../../env/pause.js';
-import { UNOWNED_GROUP } from '../../env/storage.js';
 import { PACE } from '../../pacing/pace-limits.js';
 import { Pacer } from '../../pacing/pacer.js';
 import { UpkeepPacer } from '../../pacing/upkeep-pacer.js';
 import { Semaphore } from '../../stdx/semaphore.js';
 import {
-  announceRemoval,
   endWhenCutOff,
-  removeData,
+  Removal,
   type PurgeWatermarks,
+  type RemovalEvents,
   type RemovalParts,
+  type RemovalPhase,
   type RemovalRequest,
   type RemovalStore,
   type ShardSiblings,
+  type Store,
 } from '../../store/api/access.js';
 import type { ContextParts, MetadataService } from '../services.js';
-import type { CleanupProgress, Leftovers } from './cleanup-progress.js';
-import { findUnownedRanges, ownedSlots } from './find-unowned-ranges.js';
+import type { CleanupProgress } from './cleanup-progress.js';
+import { findUnownedRanges, type Leftovers } from './find-unowned-ranges.js';
 
 export interface UnownedRangeCleanerParts extends ContextParts<'ownId' | 'tasks'> {
   readonly env: Pick<NodeEnv, 'clock' | 'background' | 'log' | 'metrics'>;
-  readonly store: RangeClearParts['store'];
+  readonly store: RangeClearParts['store'] & Pick<Store, 'counts'>;
   readonly metadata: Pick<MetadataService, 'current' | 'subscribe'>;
   readonly forgetTimes: RangeClearParts['forgetTimes'];
   readonly progress: CleanupProgress;
@@ -40,7 +41,8 @@ const WAITING = 16;
  * after ownership changes, and on request. One cleanup runs at a time, and a request or a plan
  * interrupts an automatic one.
  *
- * **It finds only data that a finished plan left behind.** It searches only while there is no plan.
+ * **It finds only data that a finished plan left behind.** It removes only what it has found while there was no plan.
+ *
  * A plan either completes, and the new owners have the data, or is cancelled, and the old owners
  * still have it.
  *
@@ -73,9 +75,9 @@ export class UnownedRangeCleaner {
     this.#parts = parts;
     const { removed } = leftoverMetrics(metrics, () => this.#left);
     const pace = new UpkeepPacer(parts.env, PACE.cleanup);
-    const onRemoved: RemovalParts['onRemoved'] = (records, at) => {
+    const onRemoved: RemovalParts['onRemoved'] = (records, namespace) => {
       removed.inc(records);
-      progress.removedUnowned(records, at);
+      progress.removed('unowned', namespace, records);
       pace.advance(records);
     };
     const shared = { store, clock, onRemoved, forgetTimes };
@@ -101,10 +103,16 @@ export class UnownedRangeCleaner {
    */
   async clear(namespace: number, runs: readonly SlotRun[], signal: AbortSignal): Promise<number> {
     this.#automaticAbort.abort();
-    const { tasks, progress } = this.#parts;
-    progress.clearedUnowned(namespace);
+    const { tasks } = this.#parts;
     const either = AbortSignal.any([signal, tasks.signal]);
-    const work = () => clearRanges(this.#requested, [this.#requestOf(namespace, runs)], either);
+    const work = async (): Promise<number> => {
+      const removal = await prepareRemoval(
+        this.#requested,
+        [this.#requestOf(namespace, runs)],
+        either,
+      );
+      return await removal.runWithoutCollecting(either);
+    };
     return await tasks.track('requested cleanup', this.#runInTurn(either, work));
   }
 
@@ -136,10 +144,11 @@ export class UnownedRangeCleaner {
     if (isMoved || plan !== undefined) this.#automaticAbort.abort();
   }
 
-  /** Finds the leftovers ahead of their removal, so that the key counts leave them out at once. */
+  /** Finds the leftovers ahead of their removal, also during a plan, so that the key counts leave them out. */
   async #survey(signal: AbortSignal): Promise<void> {
     try {
-      await this.#findLeftovers(signal);
+      const view = this.#keepingView();
+      if (view !== undefined) await this.#findLeftovers(view, signal);
     } catch (error) {
       const cause = expected(error);
       if (!signal.aborted)
@@ -164,9 +173,10 @@ export class UnownedRangeCleaner {
   }
 
   async #clearLeftovers(signal: AbortSignal): Promise<void> {
-    const { env, store, progress } = this.#parts;
-    const found = await this.#findLeftovers(signal);
-    if (found === undefined) return;
+    const { env, progress } = this.#parts;
+    const view = this.#keepingView();
+    if (view === undefined || view.metadata.plan !== undefined) return;
+    const found = await this.#findLeftovers(view, signal);
     const about = { namespaces: found.length, ranges: this.#left };
     if (found.length > 0) env.log.info('removing the records of unowned ranges', about);
     const onCleared = ({ namespace, runs }: RemovalRequest): void => {
@@ -174,21 +184,23 @@ export class UnownedRangeCleaner {
       progress.clearedUnowned(namespace);
     };
     const requests = found.map(({ namespace, runs }) => this.#requestOf(namespace, runs));
-    await clearRanges({ onCleared, ...this.#automatic }, requests, signal);
-    store.engine.logUpkeep().removals().collect(UNOWNED_GROUP);
+    const onPhase = (phase: RemovalPhase): void => progress.entered('unowned', phase);
+    const removal = await prepareRemoval(
+      { onCleared, onPhase, ...this.#automatic },
+      requests,
+      signal,
+    );
+    await removal.run(signal);
   }
 
-  /** Returns undefined while nothing may be removed. @throws KvError KV_NOT_READY when the signal is aborted */
-  async #findLeftovers(signal: AbortSignal): Promise<readonly Leftovers[] | undefined> {
+  /** @throws KvError KV_NOT_READY when the signal is aborted */
+  async #findLeftovers(view: ClusterView, signal: AbortSignal): Promise<readonly Leftovers[]> {
     const { ownId, store, progress } = this.#parts;
-    const view = this.#settledView();
-    if (view === undefined) return undefined;
     const search = { store, ownId, view, pace: this.#automatic.pace };
     const found: Leftovers[] = [];
     for (const namespace of view.metadata.namespaces) {
-      const runs = await findUnownedRanges(search, namespace, signal);
-      if (runs.length === 0) continue;
-      found.push({ namespace: namespace.id, runs, ownedSlots: ownedSlots(view, namespace, ownId) });
+      const leftovers = await findUnownedRanges(search, namespace, signal);
+      if (leftovers.runs.length > 0) found.push(leftovers);
     }
     endWhenCutOff(signal);
     this.#left = found.reduce((sum, { runs }) => sum + runs.length, 0);
@@ -197,16 +209,16 @@ export class UnownedRangeCleaner {
   }
 
   /**
-   * Returns the view if the cluster is open, no plan exists and this node has tokens. A removed
+   * Returns the view if the cluster is open and this node has tokens. A removed
    * node may hold the last copy of a record.
    */
-  #settledView(): ClusterView | undefined {
+  #keepingView(): ClusterView | undefined {
     const view = this.#parts.metadata.current();
     if (view === undefined) return undefined;
-    const { members, opened, plan } = view.metadata;
+    const { members, opened } = view.metadata;
     const own = members.find(({ nodeId }) => nodeId === this.#parts.ownId);
     const isKeeping = own !== undefined && own.tokens.length > 0;
-    return opened && plan === undefined && isKeeping ? view : undefined;
+    return opened && isKeeping ? view : undefined;
   }
 
   #requestOf(namespace: number, runs: readonly SlotRun[]): RemovalRequest {
@@ -262,28 +274,26 @@ function leftoverMetrics(metrics: Metrics, left: () => number): { readonly remov
   };
 }
 
-interface RangeClearParts extends RemovalParts {
+interface RangeClearParts extends RemovalParts, RemovalEvents {
   readonly store: RemovalStore & {
     readonly watermarks: Pick<PurgeWatermarks, 'within' | 'forget'>;
     readonly siblings?: Pick<ShardSiblings, 'forget'> | undefined;
   };
-  readonly onCleared?: (request: RemovalRequest) => void;
   /** Durably clears the repair times of the slots. */
   readonly forgetTimes: (namespace: number, runs: readonly SlotRun[]) => Promise<void>;
 }
 
 /**
- * Durably erases all data and state of the slots, and returns the number of records removed. Purge
- * watermarks are reset first. Otherwise a crash could leave a slot that lacks records below its
- * watermark and ignores them as obsolete when they are sent again.
- * @throws KvError KV_NOT_READY when the signal is aborted, KV_STORE_FAILED, KV_OVERLOADED, or the
- * error from a request's `refuses`
+ * Erases what the node knows of the slots, and returns the removal of their records. Purge watermarks
+ * go first. Otherwise a crash could leave a slot that lacks records below its watermark and ignores
+ * them as obsolete when they are sent again.
+ * @throws KvError KV_NOT_READY when the signal is aborted, KV_STORE_FAILED, KV_OVERLOADED
  */
-export async function clearRanges(
+export async function prepareRemoval(
   parts: RangeClearParts,
   requests: readonly RemovalRequest[],
   signal: AbortSignal,
-): Promise<number> {
+): Promise<Removal> {
   for (const { namespace, runs } of requests) {
     endWhenCutOff(signal);
     await parts.store.watermarks.forget(namespace, runs);
@@ -291,15 +301,5 @@ export async function clearRanges(
     await parts.forgetTimes(namespace, runs);
     parts.store.siblings?.forget(runs);
   }
-  const announcements = requests.map((request) => announceRemoval(parts, request));
-  let removed = 0;
-  try {
-    for (const request of requests) {
-      removed += await removeData(parts, request, signal);
-      parts.onCleared?.(request);
-    }
-  } finally {
-    for (const end of announcements) end();
-  }
-  return removed;
+  return new Removal(parts, 'unowned', requests);
 }

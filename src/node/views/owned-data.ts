@@ -10,7 +10,7 @@ import type { ContextParts } from '../services.js';
 
 interface OwnedDataParts extends ContextParts<'metadata' | 'ownId'> {
   readonly store: Pick<Store, 'counts' | 'tombstones' | 'recordBytes'>;
-  readonly progress: Pick<CleanupProgress, 'work' | 'unownedShare' | 'searches'>;
+  readonly progress: Pick<CleanupProgress, 'dropped' | 'unownedShare' | 'searches'>;
 }
 
 /** What a node stores, without the unowned ranges and dropped namespaces that it has yet to remove. */
@@ -50,8 +50,7 @@ export class OwnedData {
     let bytes = store.recordBytes();
     for (const { id } of metadata.current()?.metadata.namespaces ?? [])
       bytes -= this.#unownedShare(id) * bytesOf(id);
-    for (const { kind, namespace } of progress.work())
-      if (kind === 'dropped') bytes -= bytesOf(namespace);
+    for (const namespace of progress.dropped()) bytes -= bytesOf(namespace);
     return Math.max(0, Math.round(bytes));
   }
 

@@ -108,8 +108,7 @@ function wireCleanupViews(
   const cleanups = new CleanupJobs({
     ...node,
     progress,
-    liveBytesBeside: ({ namespace }) =>
-      store.engine.logUpkeep().removals().liveBytesBeside(namespace),
+    lacksRoom: () => store.engine.logUpkeep().room().isExhausted,
   });
   return { cleanups, owned };
 }
@@ -121,7 +120,7 @@ function wireUpkeep(
 ): Pick<StorageServices, 'sweeper' | 'dropped' | 'clearing' | 'cleanup' | 'backlogs'> {
   const { ownId, metadata, tasks } = node;
   const shared = { env: node, tasks, store };
-  const cleanup = new CleanupProgress({ clock: node.clock, store });
+  const cleanup = new CleanupProgress({ store });
   const dropped = new DroppedCleaner({ ...shared, metadata, progress: cleanup });
   const clearing = new UnownedRangeCleaner({
     ...shared,

@@ -86,7 +86,9 @@ export function jobFromMessage(row: JobProgress): readonly JobView[] {
 }
 
 export function cleanupsFromMessage(message: Cleanups | undefined): CleanupsView | undefined {
-  return message && { ...message, rows: message.rows.flatMap(jobFromMessage) };
+  if (message === undefined) return undefined;
+  const { rows, ended } = message;
+  return { ...message, rows: rows.flatMap(jobFromMessage), ended: ended.flatMap(jobFromMessage) };
 }
 
 /** Parses a row of the node table. @throws BadFrame for an unknown state */

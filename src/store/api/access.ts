@@ -13,13 +13,8 @@ export {
   type BackgroundStore,
 } from '../background-store.js';
 export { endWhenCutOff } from '../clear/cut-off.js';
-export {
-  announceRemoval,
-  removeData,
-  type RemovalParts,
-  type RemovalRequest,
-  type RemovalStore,
-} from '../clear/remove-data.js';
+export { Removal, type RemovalEvents, type RemovalPhase } from '../clear/removal.js';
+export type { RemovalParts, RemovalRequest, RemovalStore } from '../clear/remove-data.js';
 export type { CorruptRecords } from '../corrupt-records.js';
 export { dataBound, dataOfSlots } from '../data-range.js';
 export { DiskReserve, type SpaceUse } from '../disk-reserve.js';

@@ -5,11 +5,10 @@ import { decodeStateKey, STATE_KIND, stateOfSlots } from '../../core/serial/stat
 import { tokenOfData } from '../../core/version/data-key.js';
 import type { Clock } from '../../env/clock.js';
 import {
-  UNOWNED_GROUP,
   type HeadEntry,
   type KeyBounds,
   type KeyRange,
-  type RemovedRanges,
+  type RemovalGroup,
   type SeenEntry,
 } from '../../env/storage.js';
 import type { Pacer } from '../../pacing/pacer.js';
@@ -26,7 +25,6 @@ import { readTombstoneKey, tombstoneKey } from '../indexes/index-keys.js';
 import type { ApplyOutcome } from '../mutation.js';
 import type { Store } from '../store.js';
 import { pageOf, walk, type Walk } from '../walk.js';
-import { compactRemoved } from './compact-removed.js';
 import { endWhenCutOff } from './cut-off.js';
 
 /** Maximum records, other entries and index bytes per page. A record needs no lookup. */
@@ -40,18 +38,14 @@ export interface RemovalParts {
   readonly store: RemovalStore;
   readonly clock: Clock;
   readonly pace: Pacer;
-  /**
-   * Called after each page of records is durably removed. The removal has then passed `token`.
-   */
-  readonly onRemoved: (records: number, at: { namespace: number; token: number }) => void;
+  /** Called when records are durably removed. */
+  readonly onRemoved: (records: number, namespace: number) => void;
 }
 
 /** A request to empty some slots of one namespace. */
 export interface RemovalRequest {
   readonly namespace: number;
   readonly runs: readonly SlotRun[];
-  /** The namespace is gone for good, and the runs cover the ring. */
-  readonly isDropped?: boolean | undefined;
   /** Whether to remove the Paxos state of a serial namespace too. */
   readonly isSerial?: boolean | undefined;
   /**
@@ -61,8 +55,12 @@ export interface RemovalRequest {
   readonly refuses?: ((token: number) => KvError | undefined) | undefined;
 }
 
+export interface GroupRequest extends RemovalRequest {
+  readonly group: RemovalGroup;
+}
+
 /** A key range to remove, and how to read and remove a page of it. */
-interface Removal<E extends HeadEntry = HeadEntry> {
+interface Scan<E extends HeadEntry = HeadEntry> {
   readonly range: KeyBounds;
   readonly pageEntries: number;
   readonly scan: (range: KeyRange) => AsyncIterable<E>;
@@ -70,65 +68,15 @@ interface Removal<E extends HeadEntry = HeadEntry> {
 }
 
 /**
- * Tells the log that these records will be removed, until the returned function is called. The
- * collector may then remove any of them, so call it only when `removeData` could begin.
+ * Removes the Paxos state. Waits for commits in flight, or their state would outlive its records.
+ * Like the other scans here, it runs at background priority.
+ * @throws KvError KV_NOT_READY when the signal is aborted, KV_STORE_FAILED, or the error from `refuses`
  */
-export function announceRemoval(parts: RemovalParts, request: RemovalRequest): () => void {
-  return parts.store.engine
-    .logUpkeep()
-    .removals()
-    .announce(rangesOf(request), async (keys) => {
-      // The collector tries again if a record stays.
-      await removeRecords(parts, request, keys);
-    });
-}
-
-/**
- * Durably removes every record in the given slots, with its derived entries, and returns the record
- * count. Runs at background priority and rescans until it finds nothing, so it also removes writes
- * that were in flight. After a crash, call it again to continue.
- *
- * The expiry index entry of an unreadable record stays, because its key is unknown. The sweeper
- * removes it when it is due.
- * @throws KvError KV_NOT_READY when the signal is aborted, KV_STORE_FAILED, or the error from
- * `request.refuses`
- */
-export async function removeData(
-  parts: RemovalParts,
-  request: RemovalRequest,
-  signal: AbortSignal,
-): Promise<number> {
-  const { engine } = parts.store;
-  if (request.isSerial === true)
-    await removeEach(parts, await paxosStateOf(parts, request), signal);
-  const records = request.runs.map((run) => recordsOf(parts, request, run));
-  let total = await removeEach(parts, records, signal);
-  await compactRemoved({ engine, ...parts }, { records: total, ...request }, signal);
-  for (let removed = total; removed > 0; total += removed)
-    removed = await removeEach(parts, records, signal);
-  const entries = [request.namespace, expiredTwin(request.namespace)].flatMap((namespace) =>
-    request.runs.map((run) => tombstoneEntriesOf(parts, { ...request, namespace }, run)),
-  );
-  await removeEach(parts, entries, signal);
-  await engine.logUpkeep().removals().finish(rangesOf(request));
-  return total;
-}
-
-function groupOf({ isDropped, namespace }: RemovalRequest): number {
-  return isDropped === true ? namespace : UNOWNED_GROUP;
-}
-
-function rangesOf(request: RemovalRequest): RemovedRanges {
-  const { namespace, runs } = request;
-  const ranges = runs.map((run) => dataOfSlots(namespace, run));
-  return { group: groupOf(request), namespace, ranges };
-}
-
-/** Selects the Paxos state. Waits for commits in flight, or their state would outlive its records. */
-async function paxosStateOf(
+export async function removePaxosState(
   parts: RemovalParts,
   { namespace, runs, refuses }: RemovalRequest,
-): Promise<readonly Removal[]> {
+  signal: AbortSignal,
+): Promise<void> {
   const { store } = parts;
   if (!isDone(await writeSystemKeys(store, { operations: [], priority: 'live' })))
     throw new KvError('KV_OVERLOADED', 'the store queue on this node is full');
@@ -139,50 +87,68 @@ async function paxosStateOf(
       deadlineMs: backgroundDeadline(parts),
       refuses: () => refuses?.(decodeStateKey(key)?.token ?? 0),
     });
-  return Object.values(STATE_KIND).flatMap((kind) =>
+  const scans = Object.values(STATE_KIND).flatMap((kind) =>
     runs.map((run) => keyByKey(store, stateOfSlots(kind, namespace, run), remove)),
   );
+  await removeEach(parts, scans, signal);
 }
 
-function recordsOf(parts: RemovalParts, request: RemovalRequest, run: SlotRun): Removal<SeenEntry> {
-  const { namespace } = request;
-  return {
-    range: dataOfSlots(namespace, run),
+/** Removes the records that one scan finds, with their derived entries, and returns their number. */
+export function removeRecords(
+  parts: RemovalParts,
+  request: GroupRequest,
+  signal: AbortSignal,
+): Promise<number> {
+  const scans = request.runs.map((run): Scan<SeenEntry> => ({
+    range: dataOfSlots(request.namespace, run),
     pageEntries: PAGE_RECORDS,
     scan: (range) => parts.store.scanSeen(range),
-    remove: async (entries) => {
-      const outcomes = await removeRecords(parts, request, entries);
-      const records = outcomes.filter(({ kind }) => kind === 'written').length;
-      const last = entries.at(-1);
-      if (last !== undefined && records > 0)
-        parts.onRemoved(records, { namespace, token: tokenOfData(last.key) });
-      return outcomes;
-    },
-  };
+    remove: (entries) => removePage(parts, { isDiscard: false, ...request }, entries),
+  }));
+  return removeEach(parts, scans, signal);
 }
 
-function removeRecords(
+/** Removes records ahead of the scan. The collector copies any that stay. Never rejects. */
+export async function discardRecords(
   parts: RemovalParts,
-  request: RemovalRequest,
+  request: GroupRequest,
+  keys: readonly Uint8Array[],
+): Promise<void> {
+  await removePage(parts, { isDiscard: true, ...request }, keys);
+}
+
+async function removePage(
+  parts: RemovalParts,
+  { group, namespace, isDiscard, refuses }: GroupRequest & { readonly isDiscard: boolean },
   records: readonly (SeenEntry | Uint8Array)[],
 ): Promise<readonly ApplyOutcome[]> {
   const deadlineMs = backgroundDeadline(parts);
-  return parts.store.remove(records, {
-    group: groupOf(request),
-    deadlineMs,
-    refuses: request.refuses,
-  });
+  const outcomes = await parts.store.remove(records, { group, isDiscard, deadlineMs, refuses });
+  const found = outcomes.filter((one) => one.kind === 'written' && one.isNew === true).length;
+  if (found > 0) parts.onRemoved(found, namespace);
+  return outcomes;
 }
 
 /**
  * Removes tombstone index entries orphaned by data loss. All other entries were removed with their
  * records.
  */
+export async function removeOrphanedEntries(
+  parts: RemovalParts,
+  request: RemovalRequest,
+  signal: AbortSignal,
+): Promise<void> {
+  const scans = [request.namespace, expiredTwin(request.namespace)].flatMap((namespace) =>
+    request.runs.map((run) => tombstoneEntriesOf(parts, { ...request, namespace }, run)),
+  );
+  await removeEach(parts, scans, signal);
+}
+
 function tombstoneEntriesOf(
   parts: RemovalParts,
   { namespace, refuses }: RemovalRequest,
   run: SlotRun,
-): Removal {
+): Scan {
   const { store } = parts;
   const { gte, lt } = dataOfSlots(namespace, run);
   return keyByKey(store, { gte: tombstoneKey(gte), lt: tombstoneKey(lt) }, (key) => {
@@ -204,7 +170,7 @@ function keyByKey(
   store: RemovalStore,
   range: KeyBounds,
   remove: (key: Uint8Array) => Promise<ApplyOutcome>,
-): Removal {
+): Scan {
   return {
     range,
     pageEntries: PAGE_ENTRIES,
@@ -215,10 +181,10 @@ function keyByKey(
 
 async function removeEach<E extends HeadEntry>(
   parts: RemovalParts,
-  removals: readonly Removal<E>[],
+  scans: readonly Scan<E>[],
   signal: AbortSignal,
 ): Promise<number> {
-  const sorted = removals.toSorted((a, b) => compareBytes(a.range.gte, b.range.gte));
+  const sorted = scans.toSorted((a, b) => compareBytes(a.range.gte, b.range.gte));
   const end = sorted.reduce<Uint8Array>(
     (max, { range }) => (compareBytes(range.lt, max) > 0 ? range.lt : max),
     new Uint8Array(0),
@@ -226,9 +192,9 @@ async function removeEach<E extends HeadEntry>(
   let removed = 0;
   /** The key that the last seek found. One seek passes all the empty ranges before it. */
   let next: Uint8Array | undefined;
-  for (const removal of sorted) {
+  for (const scan of sorted) {
     endWhenCutOff(signal);
-    const { gte, lt } = removal.range;
+    const { gte, lt } = scan.range;
     if (next === undefined || compareBytes(next, gte) < 0) {
       // A seek pauses only beside clients.
       const start = parts.pace.begin();
@@ -240,14 +206,14 @@ async function removeEach<E extends HeadEntry>(
     if (compareBytes(next, lt) >= 0) continue;
     // After a restart, the deleted entries before it may be many.
     const range = { gte: next, lt };
-    removed += await removeAll(parts, { ...removal, range }, signal);
+    removed += await removeAll(parts, { ...scan, range }, signal);
   }
   return removed;
 }
 
 async function removeAll<E extends HeadEntry>(
   { pace }: RemovalParts,
-  { range, pageEntries, scan, remove }: Removal<E>,
+  { range, pageEntries, scan, remove }: Scan<E>,
   signal: AbortSignal,
 ): Promise<number> {
   let total = 0;

@@ -29,7 +29,7 @@ interface CommitLoopParts {
   readonly compression: Compression;
   readonly locating: LocatorParts;
   readonly collector: Pick<Collector, 'changed' | 'wake'>;
-  readonly removed: Pick<RemovedGarbage, 'add' | 'save'>;
+  readonly removed: Pick<RemovedGarbage, 'add' | 'addEntry' | 'save'>;
   readonly checkpoints: Checkpoints;
   /** Called for each failure, before the waiting writes are rejected. */
   readonly onFailed: (error: unknown) => void;
@@ -166,7 +166,7 @@ export class CommitLoop {
       carried.apply(operation);
       if (operation.kind === 'remove' && operation.removal !== undefined) {
         removed.add(operation.removal.group, replaced.segment, replaced.bytes);
-        removed.add(operation.removal.group, segment, removalBytesOf(operation.key));
+        removed.addEntry(operation.removal.group, segment, removalBytesOf(operation.key));
       }
       return replaced;
     };

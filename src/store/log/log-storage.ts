@@ -5,9 +5,11 @@ import type { NodeEnv } from '../../env/env.js';
 import type { OrderedRead, WantedRecords } from '../../env/ordered-read.js';
 import type {
   BatchOperation,
+  BatchOptions,
   CheckedPart,
   KeyRange,
   LogFolder,
+  LogRoom,
   LogUpkeep,
   RecordStorage,
   SealedLog,
@@ -57,6 +59,8 @@ export interface LogStorageParts {
   readonly limits: LogLimits;
   /** The free space below which the node rejects writes. */
   readonly reserveBytes: number;
+  /** The size of one table of the index. */
+  readonly maxFileBytes: number;
   readonly hold?: PersistedHold | undefined;
   /** Why the index was rebuilt. */
   readonly rebuilt?: string | undefined;
@@ -96,6 +100,7 @@ export class LogStorage extends LogReads implements RecordStorage, LogUpkeep {
     const collector = (this.#collector = new Collector({
       ...parts,
       removals: this.#removals,
+      indexedBytes: () => this.#commits.indexedBytes,
       knownPlace: (key) => knownPlace(locating, key),
       holds: this.#holds,
       write,
@@ -131,17 +136,15 @@ export class LogStorage extends LogReads implements RecordStorage, LogUpkeep {
   }
 
   /** Resolves when the write is durable, regardless of `sync`. */
-  write(
-    operations: readonly BatchOperation[],
-    options?: { readonly sync: boolean; readonly churnBytes?: number },
-  ): Promise<void> {
+  write(operations: readonly BatchOperation[], options?: BatchOptions): Promise<void> {
     const changes = mapped(operations, this.#parts.compression.frameOperation);
     const written = this.#commits.enqueue({ moves: [], operations: changes });
     let bytes = sizeOf(operations);
-    for (const one of changes)
-      if (one.kind === 'put') bytes -= one.original?.savedBytes ?? 0;
-      else if (one.kind === 'remove' && one.removal !== undefined) bytes -= one.key.length;
-    const throttled = this.#collector.admit(bytes, Math.min(bytes, options?.churnBytes ?? bytes));
+    for (const one of changes) if (one.kind === 'put') bytes -= one.original?.savedBytes ?? 0;
+    const upkeepBytes = bytes * (options?.upkeepShare ?? 0);
+    bytes -= upkeepBytes;
+    const churnBytes = Math.min(bytes, options?.churnBytes ?? bytes);
+    const throttled = this.#collector.admit(upkeepBytes, bytes, churnBytes);
     return throttled === undefined
       ? written
       : Promise.all([written, throttled]).then(() => undefined);
@@ -244,8 +247,12 @@ export class LogStorage extends LogReads implements RecordStorage, LogUpkeep {
     return this.#collector.excessBytes;
   }
 
-  borrowedBytes(): number {
-    return this.#collector.borrowedBytes;
+  room(): LogRoom {
+    return this.#collector.room;
+  }
+
+  admitsUpkeep(): boolean {
+    return this.#collector.admitsUpkeep();
   }
 
   persistedHold(): SegmentHold | undefined {

@@ -57,7 +57,9 @@ export async function partsOfTables(
 ): Promise<readonly CompactionPart[]> {
   const tables = tableBytes(await engine.figures());
   const withValues = tables + engine.logFigures().neededBytes;
-  const parts = await planCompaction(engine, scope, Math.max(1, withValues / Math.max(1, tables)));
+  const { freeBytes } = engine.logUpkeep().room();
+  const recordWeight = Math.max(1, withValues / Math.max(1, tables));
+  const parts = await planCompaction(engine, { freeBytes, ...scope }, recordWeight);
   const planned = parts.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
   const scale = tables / Math.max(1, planned, withValues);
   return parts.map((part) => ({ ...part, sizeBytes: Math.floor(part.sizeBytes * scale) }));
@@ -115,7 +117,7 @@ async function storeBytes(engine: StoreEngine): Promise<number> {
 }
 
 /** The size of all tables. */
-function tableBytes({ levels }: StorageFigures): number {
+export function tableBytes({ levels }: StorageFigures): number {
   return levels.reduce((sum, { bytes }) => sum + bytes, 0);
 }
 
@@ -128,6 +130,8 @@ interface CompactionPart extends Pick<KeyRange, 'gte' | 'lt'> {
 export interface CompactionScope {
   readonly namespaces: readonly number[];
   readonly range: TokenSpan | undefined;
+  /** Limits the parts, because the tables that one replaces stay on disk until it ends. */
+  readonly freeBytes?: number | undefined;
 }
 
 /**
@@ -135,6 +139,8 @@ export interface CompactionScope {
  * for a part, and one that is too large is halved.
  */
 const CELLS = 256;
+/** A part takes at most this share of the free space, but is worth its flush only from `minBytes`. */
+const FITTED_PART = { share: 1 / 8, minBytes: 1024 * 1024 };
 /** Halving looks this far into the keys, which includes the token in an expiry index entry. */
 const HALVED_KEY_BYTES = 16;
 
@@ -149,13 +155,21 @@ export async function planCompaction(
   recordWeight = 1,
 ): Promise<readonly CompactionPart[]> {
   const parts: CompactionPart[] = [];
+  const fittedBytes = (scope.freeBytes ?? Infinity) * FITTED_PART.share;
+  const partBytes = Math.min(
+    STORE_LIMITS.compactPartBytes,
+    Math.max(FITTED_PART.minBytes, fittedBytes),
+  );
   for (const cells of scope.range === undefined ? [allCells(scope)] : rangeCells(scope)) {
     let open: CompactionPart | undefined;
     let rewrittenBytes = 0;
-    for await (const { gte, lt, sizeBytes } of measured(engine, cells, recordWeight)) {
+    for await (const { gte, lt, sizeBytes } of measured(engine, cells, {
+      partBytes,
+      recordWeight,
+    })) {
       open = { gte: open?.gte ?? gte, lt, sizeBytes: (open?.sizeBytes ?? 0) + sizeBytes };
       rewrittenBytes += isRecordKey(gte) ? sizeBytes / recordWeight : sizeBytes;
-      if (rewrittenBytes < STORE_LIMITS.compactPartBytes) continue;
+      if (rewrittenBytes < partBytes) continue;
       parts.push(open);
       open = undefined;
       rewrittenBytes = 0;
@@ -171,10 +185,10 @@ type Cell = Pick<KeyRange, 'gte' | 'lt'>;
 async function* measured(
   engine: Pick<Storage, 'approximateSize'>,
   cells: readonly Cell[],
-  recordWeight: number,
+  { partBytes, recordWeight }: { readonly partBytes: number; readonly recordWeight: number },
 ): AsyncGenerator<CompactionPart> {
   for (const cell of cells) {
-    const maxBytes = STORE_LIMITS.compactPartBytes * (isRecordKey(cell.gte) ? recordWeight : 1);
+    const maxBytes = partBytes * (isRecordKey(cell.gte) ? recordWeight : 1);
     const left = [{ gte: cell.gte, lt: cell.lt, sizeBytes: await engine.approximateSize(cell) }];
     for (let next = left.pop(); next !== undefined; next = left.pop()) {
       const { gte, lt, sizeBytes } = next;

@@ -22,7 +22,8 @@ it('the search for unowned ranges finds every unowned record and no owned range'
       await under.put({ namespace: 2, token: 0 });
       const ring = Ring.of(members);
       const owners = OwnerMap.of(Placement.of(ring, replication), undefined);
-      const view = { ring, ownersOf: (_: unknown, token: number) => owners.ownersOf(token) };
+      const ownersOf = (_: unknown, token: number) => owners.ownersOf(token);
+      const view = { ring, ownersOf, ownerMapOf: () => owners };
       // A range with no owners at all must be kept.
       const isOwn = (token: number): boolean => {
         const { write } = owners.ownersOf(token);
@@ -32,7 +33,7 @@ it('the search for unowned ranges finds every unowned record and no owned range'
       const pace = new Pacer(under, { bytesPerSecond: 1e9 });
       const search = { store: under.store, pace, ownId: OWN, view };
       const finding = findUnownedRanges(search, DEFAULT_NAMESPACE, new AbortController().signal);
-      const runs = await under.scheduler.settle(finding, 60_000);
+      const { runs } = await under.scheduler.settle(finding, 60_000);
 
       const isFound = (token: number): boolean =>
         runs.some(({ from, to }) => slotOf(token) >= from && slotOf(token) < to);

@@ -62,7 +62,7 @@ describe.each([
     expect(job?.about).toContain(`to free from ${what}`);
     for (const line of ['job list', 'status', 'storage show', `job show ${id}`])
       expect((await terminal.kv(line)).stdout, line).toContain(id);
-    expect((await terminal.kv('job list')).stdout).toMatch(/^no running jobs\n/);
+    expect((await terminal.kv('job list')).stdout).toMatch(/^no running jobs except cleanups/);
     expect((await terminal.kv('job list -q')).stdout).toBe('no running jobs\n');
     expect(await terminal.jobs()).toEqual([]);
     const status = await statusOf(terminal);
@@ -78,6 +78,9 @@ describe.each([
     const done = { progress: { job: id, state: 'done' } };
     expect(await terminal.json(`job watch ${id}`)).toMatchObject(done);
     expect(await cleanupsOf(terminal)).toEqual([]);
+    expect(JSON.stringify(node.admin.events({ limit: 20 }))).toContain(
+      `removed the records of ${what} and freed`,
+    );
     expect(await terminal.json(`job watch ${id}`)).toMatchObject(done);
   });
 });
@@ -115,4 +118,58 @@ it.each(['join', 'leave'])('the key count holds through a %s and its cleanup', a
     if (plan?.step === 'read-new') cluster.diskDelayMs = (_, step) => (step === 'read' ? 200 : 0);
     if (plan === undefined) sincePlan += 1;
   }
+});
+
+async function keysOf(terminal: Terminal): Promise<number> {
+  return (await statusOf(terminal)).usage?.namespaces.find(({ name }) => name === 'app')?.keys ?? 0;
+}
+
+it('the key count holds after a decommission is cancelled early', async () => {
+  const terminal = await filled(2);
+  const { cluster } = terminal;
+  const before = cluster.keysOn('n1').length;
+  await cluster.change('n1', { action: 'leave', node: 'n2' }, { commit: true, checks: 'skip' });
+  await cluster.until(() => cluster.keysOn('n1').length > before + 20);
+  const plan = defined((await statusOf(terminal)).plan).id;
+  await cluster.change('n1', { action: 'cancel', plan });
+  await cluster.planEnds();
+  await cluster.scheduler.advance(3_000);
+  expect(cluster.keysOn('n1').length).toBeGreaterThan(before);
+  expect(await keysOf(terminal)).toBe(KEYS);
+});
+
+it('a source that restarts during the next plan still knows its leftovers', async () => {
+  const terminal = await filled(1);
+  const { cluster } = terminal;
+  await joined(terminal);
+  const [before] = await cleanupsOf(terminal);
+  await cluster.join('n3');
+  await cluster.change('n1', { action: 'commit' }, { checks: 'skip' });
+  cluster.kill('n1');
+  await cluster.run(cluster.start('n1'));
+  await cluster.scheduler.advance(5_000);
+  expect((await statusOf(terminal)).plan).toBeDefined();
+  expect(await cleanupsOf(terminal)).toMatchObject([{ step: 'waiting', total: before?.total }]);
+  expect(Math.abs((await keysOf(terminal)) / KEYS - 1)).toBeLessThan(0.1);
+});
+
+it('a drop that is too thinly spread for a rewrite promises no space, and names kv compact', async () => {
+  const terminal = await filled(1);
+  const { cluster } = terminal;
+  await addNamespace(cluster, 'thin', { replication: { dc1: 1 } });
+  const { client } = cluster.client('c2');
+  for (let at = 0; at < 400; at++) {
+    const pairs = Array.from({ length: 12 }, (_, i) => [`m${at}-${i}`, 'v'.repeat(3_000)] as const);
+    await cluster.run(client.putMany(pairs, { namespace: 'app' }));
+    await cluster.run(client.put(`k${at}`, 'v'.repeat(3_000), { namespace: 'thin' }));
+  }
+  cluster.diskDelayMs = () => 200;
+  const { namespaces } = cluster.at('n1').node.admin;
+  await cluster.run(namespaces.change({ action: 'drop', name: 'thin' }, 30_000));
+  const [running] = await cleanupsOf(terminal);
+  expect(running?.total).toBeLessThan(200_000);
+  terminal.meanwhile = () => terminal.release(2_000);
+  const { progress } = await terminal.json<{ progress: JobView }>('job watch drop-n1');
+  for (const job of [running, progress])
+    expect(job?.about).toMatch(/; 1\.\d MiB stays as garbage .* kv compact$/);
 });

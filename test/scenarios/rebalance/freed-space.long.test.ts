@@ -45,7 +45,7 @@ function logBytes(cluster: ChangingCluster): number {
 
 /** Kills the node in the given stage of its cleanup, and starts it without an index. */
 async function crashIn(cluster: ChangingCluster, stage: string): Promise<void> {
-  await cluster.until(() => cluster.at('n1').node.cleanup.work()[0]?.stage === stage, FREED_MS);
+  await cluster.until(() => cluster.at('n1').node.cleanup.work()[0]?.phase === stage, FREED_MS);
   cluster.kill('n1');
   await cluster.machine('n1').disk.clearStorage(SHARD_FOLDER);
   await cluster.run(cluster.start('n1'));

@@ -49,11 +49,11 @@ async function visitsOfIdleCollector(segments: number): Promise<number> {
   });
   const collector = new Collector({
     env: { disk, clock: new SimProcess('n1', scheduler), log: new LogRecorder().logger('log') },
-    ...{ files, table, limits, reserveBytes: 0 },
+    ...{ files, table, limits, reserveBytes: 0, maxFileBytes: 0, indexedBytes: () => 0 },
     keyFiles: new KeyFiles({ files, limits, lengths: new Map() }),
     holds: new SegmentHolds(files, table),
     ...{ index, removals },
-    log: { firstBytes: 0, fitInto: nothing },
+    log: { firstBytes: 0, writtenBytes: 0, fitInto: nothing },
     ...{ knownPlace: nothing, onCorrupt: nothing, onIndexDamage: nothing },
     ...{ checkpointed: () => 0, checkpoint: async () => undefined, gapBefore: () => 0 },
     compression: { wants: nothing, converted: nothing },

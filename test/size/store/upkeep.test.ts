@@ -4,7 +4,7 @@ import { LatencyMeter } from '../../../src/measures/latency-meter.js';
 import { Pacer } from '../../../src/pacing/pacer.js';
 import { MemoryDisk } from '../../../src/sim/memory-disk.js';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';
-import { removeData } from '../../../src/store/clear/remove-data.js';
+import { Removal } from '../../../src/store/clear/removal.js';
 import { buildIndexes } from '../../../src/store/indexes/index-builder.js';
 import { expiryBound } from '../../../src/store/indexes/index-keys.js';
 import { LogDisk } from '../../../src/store/log/log-disk.js';
@@ -57,11 +57,8 @@ async function expiryEntries(): Promise<readonly Uint8Array[]> {
 
 it('removing a range reads no values', async () => {
   const scope = { namespace: 1, runs: [{ from: 0, to: SLOT_COUNT }] };
-  const removing = removeData(
-    { ...parts, store: under.store, onRemoved: () => undefined },
-    scope,
-    NEVER,
-  );
+  const removalParts = { ...parts, store: under.store, onRemoved: () => undefined };
+  const removing = new Removal(removalParts, 'unowned', [scope]).runWithoutCollecting(NEVER);
   expect(await under.scheduler.settle(removing, 60_000)).toBe(KEYS);
   expect(logReads).toBe(0);
 });

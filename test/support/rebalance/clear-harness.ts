@@ -3,7 +3,7 @@ import type { KvError } from '../../../src/core/errors.js';
 import type { SlotRun } from '../../../src/core/repair/slot-map.js';
 import { slotOf } from '../../../src/core/ring/token.js';
 import { DATA_KEYS, decodeDataKey } from '../../../src/core/version/data-key.js';
-import { clearRanges } from '../../../src/node/cleanup/unowned-range-cleaner.js';
+import { prepareRemoval } from '../../../src/node/cleanup/unowned-range-cleaner.js';
 import { RepairTimes } from '../../../src/node/repair/repair-times.js';
 import { Pacer } from '../../../src/pacing/pacer.js';
 import { SHARD_FOLDER } from '../../../src/store/format.js';
@@ -31,7 +31,7 @@ export class ClearUnderTest extends PlacedUnderTest {
   }
 
   /** Clears slots of a namespace; the promise may need virtual time to pass. */
-  clear(
+  async clear(
     runs: readonly SlotRun[],
     {
       namespace = 1,
@@ -53,7 +53,8 @@ export class ClearUnderTest extends PlacedUnderTest {
       },
       forgetTimes: (id: number, slots: readonly SlotRun[]) => times.forget(id, slots),
     };
-    return clearRanges(parts, [{ namespace, runs, refuses }], signal);
+    const removal = await prepareRemoval(parts, [{ namespace, runs, refuses }], signal);
+    return await removal.runWithoutCollecting(signal);
   }
 
   /** Clears slots, advancing virtual time until it finishes. */

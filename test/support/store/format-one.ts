@@ -27,6 +27,7 @@ function withoutLog(tables: Storage): RecordStorage {
     indexDamage: () => new Promise(() => undefined),
     batchBytes: () => Infinity,
     excessBytes: () => 0,
+    admitsUpkeep: () => true,
   };
   return {
     ...replacing(tables, {

@@ -1,17 +1,13 @@
 import type { SlotRun } from '../../../src/core/repair/slot-map.js';
 import { SLOT_COUNT, SLOT_SIZE } from '../../../src/core/ring/token.js';
 import { DATA_KEYS, namespaceOfData } from '../../../src/core/version/data-key.js';
-import { UNOWNED_GROUP, type Disk, type LogRemovals } from '../../../src/env/storage.js';
+import type { Disk, LogRemovals, RemovalGroup } from '../../../src/env/storage.js';
 import { Pacer } from '../../../src/pacing/pacer.js';
 import { followedLog } from '../../../src/sim/log-view.js';
 import { replacing } from '../../../src/sim/run/replacing.js';
 import { toHex } from '../../../src/stdx/bytes.js';
-import {
-  announceRemoval,
-  removeData,
-  type RemovalParts,
-  type RemovalRequest,
-} from '../../../src/store/clear/remove-data.js';
+import { Removal } from '../../../src/store/clear/removal.js';
+import type { GroupRequest, RemovalRequest } from '../../../src/store/clear/remove-data.js';
 import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { LogDisk } from '../../../src/store/log/log-disk.js';
 import type { LogLimits } from '../../../src/store/log/log-limits.js';
@@ -88,15 +84,15 @@ export class RemovalUnderTest extends PlacedUnderTest {
   }
 
   /** Announces a removal, and returns the function that carries it out, as a cleaner does. */
-  announce(request: RemovalRequest): (signal?: AbortSignal) => Promise<void> {
-    const { store, clock, removals } = this;
+  announce(
+    request: RemovalRequest & { group?: RemovalGroup },
+  ): (signal?: AbortSignal) => Promise<number> {
+    const { store, clock } = this;
     const pace = new Pacer({ clock }, { bytesPerSecond: 1e9 });
-    const parts: RemovalParts = { store, clock, pace, onRemoved: () => undefined };
-    const end = announceRemoval(parts, request);
-    return async (signal = new AbortController().signal) => {
-      await removeData(parts, request, signal).finally(end);
-      removals.collect(request.isDropped === true ? request.namespace : UNOWNED_GROUP);
-    };
+    const parts = { store, clock, pace, onRemoved: () => undefined };
+    const removal = new Removal(parts, request.group ?? 'unowned', [request]);
+    removal.announce();
+    return (signal = new AbortController().signal) => removal.run(signal);
   }
 
   async drop(namespace: number): Promise<void> {
@@ -136,6 +132,6 @@ export class RemovalUnderTest extends PlacedUnderTest {
   }
 }
 
-export function dropOf(namespace: number): RemovalRequest {
-  return { namespace, runs: [{ from: 0, to: SLOT_COUNT }], isDropped: true };
+export function dropOf(namespace: number): GroupRequest {
+  return { namespace, runs: [{ from: 0, to: SLOT_COUNT }], group: namespace };
 }

@@ -263,7 +263,7 @@ it('the storage table has the space to free once a cleanup has a mebibyte left',
   const job = { job: 'cleanup-n1', kind: 'cleanup', state: 'running', unit: 'byte' } as const;
   const texts = { step: 'removing', about: 'unowned ranges', node: 'n1', problem: '' };
   const withLeft = (total: number): string => {
-    const cleanups = { rows: [{ ...job, ...texts, done: 0, total }], garbageBytes: 0 };
+    const cleanups = { rows: [{ ...job, ...texts, done: 0, total }], ended: [], garbageBytes: 0 };
     return renderStorage([{ ...exampleStorage[0]!, cleanups }], PLAIN_OPTIONS, 0);
   };
   expect(withLeft(3 * 1024 * 1024)).toMatch(/TO FREE.*\n.* 3\.0 MiB /);

@@ -1343,6 +1343,8 @@ export interface Cleanups {
   readonly rows: readonly JobProgress[];
   /** The part of the log's garbage that they will free. */
   readonly garbageBytes: number;
+  /** The last job of each kind, if it has ended since the node started. */
+  readonly ended: readonly JobProgress[];
 }
 
 export interface Shard {
@@ -11922,7 +11924,7 @@ export const StorageResponse: MessageFns<StorageResponse> = {
 };
 
 function createBaseCleanups(): Cleanups {
-  return { rows: [], garbageBytes: 0 };
+  return { rows: [], garbageBytes: 0, ended: [] };
 }
 
 export const Cleanups: MessageFns<Cleanups> = {
@@ -11932,6 +11934,9 @@ export const Cleanups: MessageFns<Cleanups> = {
     }
     if (message.garbageBytes !== 0) {
       writer.uint32(17).double(message.garbageBytes);
+    }
+    for (const v of message.ended) {
+      JobProgress.encode(v!, writer.uint32(26).fork()).join();
     }
     return writer;
   },
@@ -11963,6 +11968,14 @@ export const Cleanups: MessageFns<Cleanups> = {
             }
 
             message.garbageBytes = reader.double();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.ended.push(JobProgress.decode(reader, reader.uint32()));
             continue;
           }
         }

@@ -37,6 +37,9 @@ const LEVEL_CACHES = { cacheSize: 64 * 1024, maxOpenFiles: 74 };
  * a change of the tables starts a compaction, so the time doubles while they stay the same.
  */
 const REFRESH_MS = { min: 500, max: 8_000 };
+/** A small reserve is used up sooner by those files, so the first look comes after a millisecond for each MiB. */
+const RESERVE_BYTES_PER_MS = 1024 * 1024;
+const SOONEST_REFRESH_MS = 20;
 /** The shortest time between two compactions that iterations cause. */
 const PURGE_EVERY_MS = 60_000;
 /** A flush starts at this share of the write buffer, before LevelDB would start its own. */
@@ -67,6 +70,7 @@ export class LevelStorage implements Storage {
   readonly #tables: LiveTables;
   readonly #cache: TableCache;
   readonly #flushBytes: number;
+  readonly #refreshMs: number;
   readonly #writes: WriteBuffer;
   readonly #reader: LevelReader;
   #timer: NodeJS.Timeout | undefined;
@@ -99,6 +103,8 @@ export class LevelStorage implements Storage {
     this.#tables = tables;
     this.#cache = cache;
     this.#flushBytes = options.writeBufferBytes * FLUSH_SHARE;
+    const reserveMs = (options.reserveBytes ?? 0) / RESERVE_BYTES_PER_MS || Infinity;
+    this.#refreshMs = Math.min(REFRESH_MS.min, Math.max(SOONEST_REFRESH_MS, reserveMs));
     this.#writes = new WriteBuffer({
       level,
       memtables: () => this.#memtables,
@@ -114,7 +120,7 @@ export class LevelStorage implements Storage {
       },
       closed: closedError,
     });
-    this.#followAfter(REFRESH_MS.min);
+    this.#followAfter(this.#refreshMs);
   }
 
   /** @throws KvError KV_STORE_FAILED, KV_DATA_DIR_LOCKED */
@@ -322,7 +328,7 @@ export class LevelStorage implements Storage {
     try {
       const before = this.#tables.current;
       await this.#tables.refresh();
-      if (this.#tables.current !== before) this.#followAfter(REFRESH_MS.min);
+      if (this.#tables.current !== before) this.#followAfter(this.#refreshMs);
     } catch (error) {
       if (error instanceof StoreDamage && !(this.#stopped instanceof StoreDamage)) {
         this.#stopped = error;

@@ -1,24 +1,24 @@
 import { expiryOfRecord } from '../../../core/version/record-codec.js';
-import type { LogFolder, Storage } from '../../../env/storage.js';
-import type { Pacer } from '../../../pacing/pacer.js';
+import type { Storage } from '../../../env/storage.js';
 import { cacheHash } from '../../../stdx/byte-cache.js';
 import { copyBytes } from '../../../stdx/bytes.js';
 import type { SpareBuffer } from '../../../stdx/spare-buffer.js';
 import type { Compression } from '../compression.js';
-import {
-  frameEntries,
-  logBytesOf,
-  type FrameOperation,
-  type Origin,
-  type StoredValue,
-} from '../frame.js';
+import type { DroppedNamespaces } from '../dropped-namespaces.js';
+import { logBytesOf, type FrameOperation, type StoredValue } from '../frame.js';
 import { decodeIndexEntry, isSamePlace, plainLength, type Place } from '../index-entry.js';
-import type { LogLimits } from '../log-limits.js';
 import type { KnownPlace } from '../place-cache.js';
-import type { RangeRemovals } from './range-removals.js';
-import { isDataKey, keepsRemoval, isWholeValue, RECORD_RANGES } from '../record-keys.js';
-import { SegmentReader } from '../segment-reader.js';
-import type { Segment } from '../segment-table.js';
+import { isDataKey, isWholeValue, keepsRemoval, RECORD_RANGES } from '../record-keys.js';
+import type { SegmentReader } from '../segment-reader.js';
+import {
+  pagesOf,
+  readerOf,
+  STEP_ENTRIES,
+  type Candidate,
+  type Page,
+  type CarriedRemoval,
+  type SegmentScan,
+} from './segment-pages.js';
 
 /** A live record that is appended to the log again. */
 export interface Move extends StoredValue {
@@ -45,43 +45,52 @@ export interface EvacuationStep extends BackgroundWrite {
   readonly scannedBytes: number;
 }
 
-export interface EvacuationParts {
-  readonly files: LogFolder;
+/** Work on one segment, which the collector paces step by step, and its result. */
+export type Pass<Result> = AsyncGenerator<EvacuationStep, Result, undefined>;
+
+export interface EvacuationParts extends SegmentScan {
   readonly index: Storage;
-  readonly limits: LogLimits;
-  readonly pacer: Pick<Pacer, 'step'>;
   readonly bitmaps: SpareBuffer;
   /** Returns a record's location if that needs no lookup. */
   readonly knownPlace: (key: Uint8Array) => KnownPlace | undefined;
   readonly compression: Pick<Compression, 'wants' | 'converted'>;
-  readonly removals: Pick<RangeRemovals, 'isDoomed' | 'discard' | 'isRemoved' | 'dropped'>;
+  readonly removals: {
+    isRemoved(key: Uint8Array, segment: number): boolean;
+    readonly dropped: Pick<DroppedNamespaces, 'covers'>;
+  };
   /** The room for what decompression adds to the moved values. */
   readonly growthBytes: number;
   /** The sweep has replaced the values that expired before this time. */
   readonly sweptMs: number;
-  readonly victim: Segment;
-  readonly keyFileBytes: number;
   /** Number of the oldest segment of the log. */
   readonly oldest: number;
+  /** Segments below this number may have lost a frame. */
+  readonly gapBefore: number;
 }
 
-interface Candidate {
-  readonly key: Uint8Array;
-  readonly place: Place;
+/** What a pass over the frames has found. */
+interface Marked {
+  /** A frame was unreadable, so its removals are lost. */
+  readonly hasGap: boolean;
+  readonly hasRemovals: boolean;
 }
 
-/** The entries of a part of a segment. */
-interface Page {
-  readonly records: Candidate[];
-  readonly removals: FrameOperation[];
-  entries: number;
-  bytes: number;
-  /** The size of `records` without compression. */
-  wantedBytes: number;
+interface Moved {
+  hasGap: boolean;
+  /** Whether a value lacked the room to be decompressed. */
+  hasUnconverted: boolean;
+  /** Bytes that the heads of the moved values add to the log. They do not count as live. */
+  headBytes: number;
+  /** Bytes that decompression has added, or would have. */
+  grownBytes: number;
+  /** Live records that failed their checksum and stay in place, up to `STEP_ENTRIES`. */
+  readonly corruptKeys: Uint8Array[];
 }
 
-/** Maximum directory entries per step. */
-const STEP_ENTRIES = 512;
+export interface Evacuated extends Readonly<Moved> {
+  /** Whether the marked records added up to the live count. If not, nothing was moved. */
+  readonly isBalanced: boolean;
+}
 
 /**
  * Finds what must be appended again before a segment can be deleted: its live records, and the removals that still hide older ones.
@@ -90,18 +99,6 @@ const STEP_ENTRIES = 512;
  * hides a record or shows an old one, and moving an old record would let it win the next rebuild.
  */
 export class Evacuation {
-  /** A frame was unreadable, so its removals are lost. */
-  hasGap = false;
-  /** Whether `markByFrames` took any record for removed without a lookup. */
-  hasSkipped = false;
-  /** Whether `move` left records to a cleanup. The store may have refused to remove some. */
-  hasDiscarded = false;
-  /** Whether a value still needs compressing or decompressing. After `move`, it lacked the room. */
-  hasUnconverted = false;
-  /** Bytes that the heads of the moved values add to the log. They do not count as live. */
-  headBytes = 0;
-  /** Live records that failed their checksum and stay in place, up to `STEP_ENTRIES`. */
-  readonly corruptKeys: Uint8Array[] = [];
   readonly #parts: EvacuationParts;
   /** One bit per four bytes of the segment, set where a live value starts. */
   readonly #marks: Uint8Array;
@@ -111,10 +108,6 @@ export class Evacuation {
   #changed: Uint8Array | undefined;
   #isMoving = false;
   #unmarkedBytes: number;
-  #grownBytes = 0;
-  #hasRemovals = false;
-  /** Live records in damaged frames. */
-  readonly #strays: Candidate[] = [];
 
   constructor(parts: EvacuationParts) {
     this.#parts = parts;
@@ -124,9 +117,25 @@ export class Evacuation {
     this.#unmarkedBytes = parts.victim.liveBytes;
   }
 
-  /** Whether the marked records add up to the live count. */
-  get isBalanced(): boolean {
-    return this.#unmarkedBytes === 0;
+  /** Marks in up to three ways, each dearer than the last, until the count agrees. Then it moves. */
+  async *run(): Pass<Evacuated> {
+    const { victim, gapBefore } = this.#parts;
+    const skipped = { records: 0 };
+    const marked = yield* this.#markWhere((key, place) => {
+      if (!this.#isLikelyDead(key, place)) return !this.#isKnownDead(key, place);
+      skipped.records += 1;
+      return false;
+    });
+    // A removal may have been refused, and a repair or an earlier release may have brought a record back.
+    if (!this.#isBalanced() && skipped.records > 0)
+      yield* this.#markWhere(
+        (key, place) => !this.#isMarked(place) && !this.#isKnownDead(key, place),
+      );
+    const mayHaveStrays = !this.#isBalanced() && (marked.hasGap || victim.number < gapBefore);
+    const strays = mayHaveStrays ? yield* this.#markByIndex() : [];
+    const isBalanced = this.#isBalanced();
+    const moved = isBalanced ? yield* this.#move(marked, strays) : nothingMoved();
+    return { ...moved, isBalanced, hasGap: marked.hasGap || moved.hasGap };
   }
 
   /** The writer calls it for each record key that it changes, until `end`. */
@@ -159,47 +168,16 @@ export class Evacuation {
     this.#unmarkedBytes -= logBytesOf(key, place);
   }
 
-  /** Looks for a value, live or not, that a move would compress or decompress. */
-  async *findUnconverted(): AsyncGenerator<EvacuationStep, void, undefined> {
-    const { compression } = this.#parts;
-    const reader = this.#openReader();
-    const differs = (key: Uint8Array, place: Place): boolean =>
-      compression.wants(key, plainLength(place)) === (place.savedBytes === 0);
-    for await (const { records, bytes } of this.#readPages(differs)) {
-      for (const { key, place } of records) {
-        const value = await reader.bytes(place.position, place.length);
-        this.hasUnconverted = compression.converted(key, value, place) !== undefined;
-        if (this.hasUnconverted) return;
-      }
-      yield scanOnlyStep(bytes);
-    }
+  #isBalanced(): boolean {
+    return this.#unmarkedBytes === 0;
   }
 
-  /** Marks the segment's records that the index points to. Swept values and removed ranges need no lookup. */
-  markByFrames(): AsyncGenerator<EvacuationStep, void, undefined> {
-    const { removals, sweptMs } = this.#parts;
-    return this.#markWhere((key, place) => {
-      const expiresAtMs = isDataKey(key) ? place.head && expiryOfRecord(place.head) : undefined;
-      const isSwept = expiresAtMs !== undefined && expiresAtMs < sweptMs;
-      if (!isSwept && !removals.isRemoved(key, place.segment))
-        return !this.#isKnownDead(key, place);
-      this.hasSkipped = true;
-      return false;
-    });
-  }
-
-  /** Looks up the records that `markByFrames` took for removed. A repair or an earlier release may have brought them back. */
-  markSkipped(): AsyncGenerator<EvacuationStep, void, undefined> {
-    return this.#markWhere(
-      (key, place) => !this.#isMarked(place) && !this.#isKnownDead(key, place),
-    );
-  }
-
-  async *#markWhere(
-    isWanted: (key: Uint8Array, place: Place) => boolean,
-  ): AsyncGenerator<EvacuationStep, void, undefined> {
-    for await (const { records, removals, bytes } of this.#readPages(isWanted)) {
-      this.#hasRemovals ||= removals.length > 0;
+  /** Marks the wanted records that the index points to. */
+  async *#markWhere(isWanted: (key: Uint8Array, place: Place) => boolean): Pass<Marked> {
+    const marked = { hasGap: false, hasRemovals: false };
+    for await (const { records, removals, hasGap, bytes } of pagesOf(this.#parts, isWanted)) {
+      marked.hasGap ||= hasGap;
+      marked.hasRemovals ||= removals.some(this.#isNeeded);
       const keys = records.map(({ key }) => key);
       const held = keys.length === 0 ? [] : await this.#parts.index.getMany(keys);
       for (const [at, { key, place }] of records.entries()) {
@@ -208,37 +186,62 @@ export class Evacuation {
       }
       yield scanOnlyStep(bytes);
     }
+    return marked;
   }
 
-  /** Scans the whole index for records whose frames are damaged. */
-  async *markByIndex(): AsyncGenerator<EvacuationStep, void, undefined> {
+  /** Scans the whole index, and returns the live records whose frames are damaged. */
+  async *#markByIndex(): Pass<readonly Candidate[]> {
     const { index, victim, limits } = this.#parts;
+    const strays: Candidate[] = [];
     let seen = 0;
     for (const range of RECORD_RANGES)
       for await (const { key, value } of index.iterate(range)) {
         const place = decodeIndexEntry(key, value)?.place;
         if (place?.segment === victim.number && !this.#isMarked(place)) {
-          this.#strays.push({ key, place });
+          strays.push({ key, place });
           this.#mark(key, place);
         }
         if (++seen % STEP_ENTRIES === 0) yield scanOnlyStep(limits.moveBytes);
       }
+    return strays;
   }
 
   /** Reads the marked records and the removals to carry forward. */
-  async *move(): AsyncGenerator<EvacuationStep, void, undefined> {
+  async *#move({ hasRemovals }: Marked, strays: readonly Candidate[]): Pass<Moved> {
     const { liveBytes, bytes } = this.#parts.victim;
+    const moved = nothingMoved();
     this.#isMoving = true;
-    if (liveBytes === 0 && !this.#hasRemovals) {
+    if (liveBytes === 0 && !hasRemovals) {
       yield scanOnlyStep(bytes);
-      return;
+      return moved;
     }
     // Use a second reader, because value reads trail the frame scan and would move its window back.
-    const reader = this.#openReader();
-    for await (const page of this.#readPages((_, place) => this.#isMarked(place)))
-      yield await this.#read(reader, page);
-    for (const stray of this.#strays)
-      yield await this.#read(reader, { records: [stray], removals: [], bytes: stray.place.length });
+    const reader = readerOf(this.#parts);
+    for await (const page of pagesOf(this.#parts, (_, place) => this.#isMarked(place))) {
+      moved.hasGap ||= page.hasGap;
+      yield await this.#read(reader, page, moved);
+    }
+    for (const stray of strays) {
+      const page = { records: [stray], removals: [], bytes: stray.place.length };
+      yield await this.#read(reader, page, moved);
+    }
+    return moved;
+  }
+
+  /**
+   * A record's removal is carried forward while any segment older than its origin exists, unless the
+   * mark of a dropped namespace hides the record.
+   */
+  readonly #isNeeded = ({ key, origin: { segment } }: CarriedRemoval): boolean => {
+    const { oldest, removals } = this.#parts;
+    return keepsRemoval(key) && oldest < segment && !removals.dropped.covers(key, segment);
+  };
+
+  /** Swept values and removed ranges need no lookup, unless the count then disagrees. */
+  #isLikelyDead(key: Uint8Array, place: Place): boolean {
+    const { removals, sweptMs } = this.#parts;
+    const expiresAtMs = isDataKey(key) ? place.head && expiryOfRecord(place.head) : undefined;
+    return (expiresAtMs ?? Infinity) < sweptMs || removals.isRemoved(key, place.segment);
   }
 
   #isKnownDead(key: Uint8Array, place: Place): boolean {
@@ -253,81 +256,35 @@ export class Evacuation {
       : (bits & bitOf(place)) !== 0;
   }
 
-  #openReader(): SegmentReader {
-    const { files, victim } = this.#parts;
-    return new SegmentReader(files, victim, { bytes: victim.bytes, skipsBadBlocks: true });
-  }
-
-  async *#readPages(
-    isWanted: (key: Uint8Array, place: Place) => boolean,
-  ): AsyncGenerator<Page, void, undefined> {
-    const { keyFileBytes, limits, pacer } = this.#parts;
-    const nextMax = (): Pick<Page, 'entries' | 'wantedBytes'> => ({
-      entries: pacer.step(STEP_ENTRIES),
-      wantedBytes: pacer.step(limits.moveBytes),
-    });
-    let page = emptyPage();
-    let max = nextMax();
-    for await (const frame of this.#openReader().frames(keyFileBytes)) {
-      if (typeof frame === 'number') {
-        this.hasGap = true;
-        continue;
-      }
-      page.bytes += frame.directory.length;
-      for (const { operation, place } of frameEntries(frame)) {
-        if (operation.kind === 'put' && place !== undefined) {
-          if (isWanted(operation.key, place)) {
-            page.records.push({ key: operation.key, place });
-            page.wantedBytes += plainLength(place);
-          }
-          page.bytes += place.length;
-        } else page.removals.push(...carriedOf(operation, frame, this.#parts));
-        const hasRoom = page.bytes < limits.moveBytes && page.wantedBytes < max.wantedBytes;
-        if (++page.entries < max.entries && hasRoom) continue;
-        yield page;
-        [page, max] = [emptyPage(), nextMax()];
-      }
-    }
-    yield page;
-  }
-
   async #read(
     reader: SegmentReader,
-    { records, removals, bytes }: Omit<Page, 'entries' | 'wantedBytes'>,
+    { records, removals, bytes }: Pick<Page, 'records' | 'removals' | 'bytes'>,
+    moved: Moved,
   ): Promise<EvacuationStep> {
     const moves: Move[] = [];
     let movedBytes = 0;
-    for (const { key, place } of await this.#discardDoomed(records)) {
+    for (const record of records) {
+      const { key, place } = record;
       const logged = await reader.bytes(place.position, place.length);
       const value = isWholeValue(key, logged, place.length)
         ? logged
         : await this.#readInlineCopy(key, place);
-      const stored = value && this.#formOf(key, value, place);
+      const stored = value && this.#formOf(record, value, moved);
       if (stored !== undefined)
         moves.push({ key, from: place, isUnchanged: this.#isUnchanged, ...stored });
-      else if (this.corruptKeys.length < STEP_ENTRIES) this.corruptKeys.push(copyBytes(key));
+      else if (moved.corruptKeys.length < STEP_ENTRIES) moved.corruptKeys.push(copyBytes(key));
       movedBytes += stored?.value.length ?? 0;
-      if (stored?.original === undefined) this.headBytes += place.head?.length ?? 0;
+      if (stored?.original === undefined) moved.headBytes += place.head?.length ?? 0;
     }
-    return { moves, operations: removals, movedBytes, scannedBytes: bytes };
+    return { moves, operations: removals.filter(this.#isNeeded), movedBytes, scannedBytes: bytes };
   }
 
-  /** Has the store remove the records that a cleanup has yet to reach, and returns the others. */
-  async #discardDoomed(records: readonly Candidate[]): Promise<readonly Candidate[]> {
-    const { removals } = this.#parts;
-    const doomed = new Set(records.filter(({ key }) => removals.isDoomed(key)));
-    if (doomed.size === 0) return records;
-    this.hasDiscarded = true;
-    await removals.discard([...doomed].map(({ key }) => copyBytes(key)));
-    return records.filter((record) => !doomed.has(record));
-  }
-
-  #formOf(key: Uint8Array, value: Uint8Array, place: Place): StoredValue {
+  #formOf({ key, place }: Candidate, value: Uint8Array, moved: Moved): StoredValue {
     const converted = this.#parts.compression.converted(key, value, place);
     if (place.savedBytes === 0) return converted ?? { value };
-    if (converted && (this.#grownBytes += place.savedBytes) <= this.#parts.growthBytes)
+    if (converted && (moved.grownBytes += place.savedBytes) <= this.#parts.growthBytes)
       return converted;
-    this.hasUnconverted ||= converted !== undefined;
+    moved.hasUnconverted ||= converted !== undefined;
     return { value, original: place };
   }
 
@@ -339,31 +296,32 @@ export class Evacuation {
   }
 }
 
-function bitOf({ position }: Place): number {
-  return 1 << ((position >>> 2) & 7);
+/** Returns whether the segment has a value, live or not, that a move would compress or decompress. */
+export async function* findUnconverted(
+  scan: SegmentScan,
+  compression: EvacuationParts['compression'],
+): Pass<boolean> {
+  const reader = readerOf(scan);
+  const differs = (key: Uint8Array, place: Place): boolean =>
+    compression.wants(key, plainLength(place)) === (place.savedBytes === 0);
+  for await (const { records, bytes } of pagesOf(scan, differs)) {
+    for (const { key, place } of records) {
+      const value = await reader.bytes(place.position, place.length);
+      if (compression.converted(key, value, place) !== undefined) return true;
+    }
+    yield scanOnlyStep(bytes);
+  }
+  return false;
 }
 
-function emptyPage(): Page {
-  return { records: [], removals: [], entries: 0, bytes: 0, wantedBytes: 0 };
-}
-
-function scanOnlyStep(scannedBytes: number): EvacuationStep {
+export function scanOnlyStep(scannedBytes: number): EvacuationStep {
   return { moves: [], operations: [], movedBytes: 0, scannedBytes };
 }
 
-/**
- * Carries a record's removal forward while any segment older than its origin exists, unless the mark
- * of a dropped namespace hides the record.
- */
-function carriedOf(
-  operation: FrameOperation,
-  frame: Origin,
-  { oldest, removals }: EvacuationParts,
-): readonly FrameOperation[] {
-  if (operation.kind !== 'remove' && operation.kind !== 'carried') return [];
-  const { key } = operation;
-  const { segment, position } = operation.kind === 'carried' ? operation.origin : frame;
-  return keepsRemoval(key) && oldest < segment && !removals.dropped.covers(key, segment)
-    ? [{ kind: 'carried', key, origin: { segment, position } }]
-    : [];
+function nothingMoved(): Moved {
+  return { hasGap: false, hasUnconverted: false, headBytes: 0, grownBytes: 0, corruptKeys: [] };
+}
+
+function bitOf({ position }: Place): number {
+  return 1 << ((position >>> 2) & 7);
 }

@@ -1,13 +1,15 @@
 import { namespaceOfData } from '../../../core/version/data-key.js';
-import {
-  UNOWNED_GROUP,
-  type Discard,
-  type GroupGarbage,
-  type KeyBounds,
-  type LogRemovals,
-  type RemovedRanges,
-  type Storage,
+import type {
+  Discard,
+  GarbageOutlook,
+  GroupGarbage,
+  KeyBounds,
+  LogRemovals,
+  RemovalGroup,
+  RemovedRanges,
+  Storage,
 } from '../../../env/storage.js';
+import { copyBytes } from '../../../stdx/bytes.js';
 import type { CarriedKeys } from '../carried-keys.js';
 import { DroppedNamespaces } from '../dropped-namespaces.js';
 import type { FrameOperation } from '../frame.js';
@@ -15,8 +17,10 @@ import type { LogLimits } from '../log-limits.js';
 import { KeyRanges } from '../rebuild/key-ranges.js';
 import { isDataKey } from '../record-keys.js';
 import type { RecordLog } from '../record-log.js';
-import { RemovedGarbage } from './removed-garbage.js';
 import type { Segment, SegmentTable } from '../segment-table.js';
+import { scanOnlyStep, type Pass } from './evacuation.js';
+import { RemovedGarbage } from './removed-garbage.js';
+import { pagesOf, type SegmentScan } from './segment-pages.js';
 
 interface RangeRemovalsParts {
   readonly index: Storage;
@@ -45,12 +49,8 @@ interface EmptyRanges {
 const MIN_SEGMENTS = 4;
 
 /**
- * What the log knows of ranges that are removed as a whole (docs/internals/adr/0047-ranges-are-removed-in-bulk.md).
- *
- * 1. While a removal is announced, the collector discards its records instead of copying them.
- * 2. The frames that remove them count their bytes as the removal's garbage, which slows no writer.
- * 3. Once the ranges are empty, the collector needs no lookups to see that these records are dead.
- * 4. When no removal is under way, it collects that garbage at the clients' pace.
+ * What the log knows of ranges that are removed as a whole. `src/store/clear/removal.ts` drives it,
+ * and describes the phases.
  */
 export class RangeRemovals implements LogRemovals {
   readonly garbage: RemovedGarbage;
@@ -60,6 +60,8 @@ export class RangeRemovals implements LogRemovals {
   readonly #announced = new Map<number, Announcement>();
   /** The unowned ranges that were emptied since startup, by namespace. */
   readonly #emptied = new Map<number, EmptyRanges>();
+  /** The segment that was active at the last announcement, and those up to it that have had their discards. */
+  #doomed = { last: 0, discarded: new Set<number>() };
 
   constructor(parts: RangeRemovalsParts) {
     this.#parts = parts;
@@ -67,9 +69,14 @@ export class RangeRemovals implements LogRemovals {
     this.dropped = new DroppedNamespaces(parts.carried);
   }
 
+  get isUnderWay(): boolean {
+    return this.#announced.size > 0;
+  }
+
   announce({ namespace, ranges }: RemovedRanges, discard: Discard): () => void {
     const announcement = { ranges: new KeyRanges(ranges), discard };
     this.#announced.set(namespace, announcement);
+    this.#doomed = { last: this.#parts.log.end.segment, discarded: new Set() };
     return () => {
       if (this.#announced.get(namespace) === announcement) this.#announced.delete(namespace);
       this.#parts.onWork();
@@ -86,12 +93,11 @@ export class RangeRemovals implements LogRemovals {
     // The index has every frame of the earlier segments, and records only move to later ones.
     const below = log.end.segment;
     for (const range of ranges) if (!(await this.#isEmpty(range))) return;
-    if (group === UNOWNED_GROUP)
-      this.#emptied.set(namespace, { ranges: new KeyRanges(ranges), below });
+    if (group === 'unowned') this.#emptied.set(namespace, { ranges: new KeyRanges(ranges), below });
     else await write([this.dropped.mark(namespace, below)]);
   }
 
-  collect(group: number): void {
+  collect(group: RemovalGroup): void {
     if (this.#isWorthCollecting()) this.garbage.startCollecting(group);
     else this.garbage.forget(group);
     this.#parts.onWork();
@@ -101,18 +107,19 @@ export class RangeRemovals implements LogRemovals {
     return this.garbage.groups();
   }
 
-  liveBytesBeside(group: number): number {
-    return this.garbage.liveBytesBeside(group);
+  outlook(group: RemovalGroup, unremovedBytes: number): GarbageOutlook {
+    const outlook = this.garbage.outlook(group, unremovedBytes);
+    if (this.#isWorthCollecting(unremovedBytes)) return outlook;
+    return { ...outlook, leftBytes: 0, stayingBytes: outlook.stayingBytes + outlook.leftBytes };
   }
 
   /** Returns the next segment to collect for a finished removal. */
   nextVictim(isEligible: (segment: Segment) => boolean): Segment | undefined {
     const active = this.#parts.log.end.segment;
-    const victim =
-      this.#announced.size > 0
-        ? undefined
-        : this.garbage.next((segment) => segment.number < active && isEligible(segment));
-    if (!this.garbage.has(UNOWNED_GROUP)) this.#emptied.clear();
+    const victim = this.isUnderWay
+      ? undefined
+      : this.garbage.next((segment) => segment.number < active && isEligible(segment));
+    if (!this.garbage.has('unowned')) this.#emptied.clear();
     return victim;
   }
 
@@ -123,31 +130,54 @@ export class RangeRemovals implements LogRemovals {
     return this.dropped.expire(this.#parts.table.all()[0]!.number);
   }
 
-  /** Whether an announced removal covers the key. */
-  isDoomed(key: Uint8Array): boolean {
-    if (this.#announced.size === 0 || !isDataKey(key)) return false;
-    return this.#announced.get(namespaceOfData(key))?.ranges.has(key) === true;
+  /** Whether the segment may hold records that an announced removal has yet to reach. */
+  holdsDoomed({ number }: Segment): boolean {
+    return this.isUnderWay && number <= this.#doomed.last && !this.#doomed.discarded.has(number);
   }
 
-  /** Asks the removals that cover these keys to remove them now. */
-  async discard(keys: readonly Uint8Array[]): Promise<void> {
-    for (const namespace of new Set(keys.map(namespaceOfData))) {
-      const own = keys.filter((key) => namespaceOfData(key) === namespace);
-      await this.#announced.get(namespace)?.discard(own);
+  /** Returns such a segment from `first` on. The one with the most garbage is likely to hold the most. */
+  nextDoomed(first: number): Segment | undefined {
+    const liveShare = ({ liveBytes, bytes }: Segment): number => liveBytes / bytes;
+    let best: Segment | undefined;
+    for (const segment of this.#parts.table.all().slice(0, -1)) {
+      if (segment.number < first || !this.holdsDoomed(segment)) continue;
+      if (best === undefined || liveShare(segment) < liveShare(best)) best = segment;
     }
+    return best;
   }
 
-  /** Whether a finished removal covers this key in this segment. */
+  /** Has the store remove those records of a segment now, while there is room for their entries. */
+  async *discard(scan: SegmentScan, hasRoom: () => boolean): Pass<void> {
+    const { discarded } = this.#doomed;
+    for await (const { records, bytes } of pagesOf(scan, (key) => this.#isDoomed(key))) {
+      const keys = records.map(({ key }) => copyBytes(key));
+      for (const namespace of new Set(keys.map(namespaceOfData))) {
+        const own = keys.filter((key) => namespaceOfData(key) === namespace);
+        await this.#announced.get(namespace)?.discard(own);
+      }
+      yield scanOnlyStep(bytes);
+      if (!hasRoom()) return;
+    }
+    discarded.add(scan.victim.number);
+  }
+
+  /** Whether a removal has dealt with this key in this segment. The live count checks that. */
   isRemoved(key: Uint8Array, segment: number): boolean {
     if (this.dropped.covers(key, segment)) return true;
+    if (this.#isDoomed(key) && this.#doomed.discarded.has(segment)) return true;
     if (this.#emptied.size === 0 || !isDataKey(key)) return false;
     const emptied = this.#emptied.get(namespaceOfData(key));
     return emptied !== undefined && segment < emptied.below && emptied.ranges.has(key);
   }
 
-  #isWorthCollecting(): boolean {
+  #isDoomed(key: Uint8Array): boolean {
+    if (!this.isUnderWay || !isDataKey(key)) return false;
+    return this.#announced.get(namespaceOfData(key))?.ranges.has(key) === true;
+  }
+
+  #isWorthCollecting(moreBytes = 0): boolean {
     const minBytes = MIN_SEGMENTS * this.#parts.limits.segmentBytes.min;
-    return this.garbage.isCollecting || this.garbage.bytes >= minBytes;
+    return this.garbage.isCollecting || this.garbage.bytes + moreBytes >= minBytes;
   }
 
   async #isEmpty({ gte, lt }: KeyBounds): Promise<boolean> {

@@ -1,4 +1,4 @@
-import type { GroupGarbage } from '../../../env/storage.js';
+import type { GarbageOutlook, GroupGarbage, RemovalGroup } from '../../../env/storage.js';
 import { namespaceOfKey, REMOVED_BYTES, removedBytesKey, sealU48 } from '../../system-keys.js';
 import type { CarriedKeys } from '../carried-keys.js';
 import type { FrameOperation } from '../frame.js';
@@ -7,9 +7,18 @@ import type { Segment, SegmentTable } from '../segment-table.js';
 /** A segment is rewritten for a removal if that has freed this share of it. */
 const MIN_SHARE = 0.1;
 
+/** The id under which the total of unowned ranges is stored. No namespace has it. */
+const UNOWNED_ID = 0;
+/** How many groups that have ended are remembered. */
+const ENDED_KEPT = 256;
+
+const NONE: ReadonlyMap<number, number> = new Map();
+
 interface Group {
   readonly bySegment: Map<number, number>;
   bytes: number;
+  /** The part of `bySegment` that the entries of the removals take. */
+  readonly entries: Map<number, number>;
   freedBytes: number;
   isCollecting: boolean;
 }
@@ -21,9 +30,10 @@ interface Group {
  */
 export class RemovedGarbage {
   readonly #table: SegmentTable;
-  readonly #groups = new Map<number, Group>();
+  readonly #groups = new Map<RemovalGroup, Group>();
+  readonly #ended = new Map<RemovalGroup, GarbageOutlook>();
   /** The groups whose stored total is out of date. */
-  readonly #unsaved = new Set<number>();
+  readonly #unsaved = new Set<RemovalGroup>();
   #bytes = 0;
 
   /** Assumes that the stored totals lie in the segments with the most garbage. */
@@ -33,7 +43,7 @@ export class RemovedGarbage {
     if (stored.length === 0) return;
     const segments = [...table.all()].sort((a, b) => a.liveBytes / a.bytes - b.liveBytes / b.bytes);
     for (const { key, number: totalBytes } of stored) {
-      const id = namespaceOfKey(key);
+      const id = namespaceOfKey(key) === UNOWNED_ID ? 'unowned' : namespaceOfKey(key);
       const group = this.#groupOf(id);
       for (const segment of segments) {
         const otherBytes = segment.bytes - segment.liveBytes - this.#bytesIn(segment);
@@ -50,28 +60,51 @@ export class RemovedGarbage {
     return this.#collecting().length > 0;
   }
 
-  has(id: number): boolean {
+  has(id: RemovalGroup): boolean {
     return this.#groups.has(id);
   }
 
   groups(): readonly GroupGarbage[] {
-    return [...this.#groups].map(([group, { bytes, freedBytes, isCollecting }]) => ({
+    return [...this.#groups].map(([group, { bytes, isCollecting }]) => ({
       group,
       bytes,
-      freedBytes,
       isCollecting,
     }));
   }
 
-  liveBytesBeside(id: number): number {
+  /**
+   * Says how much of a group lies in segments that are worth rewriting. The records that are still
+   * to be removed count in the segments of those that were, or else in all alike.
+   */
+  outlook(id: RemovalGroup, unremovedBytes: number): GarbageOutlook {
     const group = this.#groups.get(id);
-    let bytes = 0;
-    for (const { number, liveBytes } of this.#table.all())
-      if (group?.bySegment.has(number) === true) bytes += liveBytes;
-    return bytes;
+    const ended = group === undefined && unremovedBytes === 0 ? this.#ended.get(id) : undefined;
+    if (ended !== undefined) return ended;
+    const { bySegment = NONE, entries = NONE, bytes = 0, freedBytes = 0 } = group ?? {};
+    const recordBytes = [...entries.values()].reduce((left, one) => left - one, bytes);
+    const { totals } = this.#table;
+    let leftBytes = 0;
+    for (const segment of this.#table.all()) {
+      const own = bySegment.get(segment.number) ?? 0;
+      const share =
+        recordBytes > 0
+          ? (own - (entries.get(segment.number) ?? 0)) / recordBytes
+          : segment.liveBytes / Math.max(1, totals.liveBytes);
+      const moreBytes = share * unremovedBytes;
+      if (this.#bytesIn(segment) + moreBytes >= segment.bytes * MIN_SHARE)
+        leftBytes += own + moreBytes;
+    }
+    return { freedBytes, leftBytes, stayingBytes: Math.max(0, bytes + unremovedBytes - leftBytes) };
   }
 
-  add(id: number, segment: number, bytes: number): void {
+  /** Counts the entry that a removal has added to a segment. */
+  addEntry(id: RemovalGroup, segment: number, bytes: number): void {
+    const { entries } = this.#groupOf(id);
+    entries.set(segment, (entries.get(segment) ?? 0) + bytes);
+    this.add(id, segment, bytes);
+  }
+
+  add(id: RemovalGroup, segment: number, bytes: number): void {
     if (bytes <= 0) return;
     const group = this.#groupOf(id);
     group.bySegment.set(segment, (group.bySegment.get(segment) ?? 0) + bytes);
@@ -81,15 +114,21 @@ export class RemovedGarbage {
   }
 
   /** Lets `next` return the group's segments. */
-  startCollecting(id: number): void {
+  startCollecting(id: RemovalGroup): void {
     const group = this.#groups.get(id);
     if (group !== undefined) group.isCollecting = true;
   }
 
   /** Counts what is left of a group as garbage of the writers. */
-  forget(id: number): void {
-    this.#bytes -= this.#groups.get(id)?.bytes ?? 0;
-    if (this.#groups.delete(id)) this.#unsaved.add(id);
+  forget(id: RemovalGroup): void {
+    const group = this.#groups.get(id);
+    if (group === undefined) return;
+    this.#bytes -= group.bytes;
+    this.#groups.delete(id);
+    this.#unsaved.add(id);
+    this.#ended.set(id, { freedBytes: group.freedBytes, leftBytes: 0, stayingBytes: group.bytes });
+    const [oldest] = this.#ended.keys();
+    if (oldest !== undefined && this.#ended.size > ENDED_KEPT) this.#ended.delete(oldest);
   }
 
   /**
@@ -118,6 +157,7 @@ export class RemovedGarbage {
       const bytes = group.bySegment.get(segment);
       if (bytes === undefined) continue;
       group.bySegment.delete(segment);
+      group.entries.delete(segment);
       group.bytes -= bytes;
       group.freedBytes += bytes;
       this.#bytes -= bytes;
@@ -129,7 +169,7 @@ export class RemovedGarbage {
   save(operations: FrameOperation[]): void {
     if (this.#unsaved.size === 0) return;
     for (const id of this.#unsaved) {
-      const key = removedBytesKey(id);
+      const key = removedBytesKey(id === 'unowned' ? UNOWNED_ID : id);
       const group = this.#groups.get(id);
       if (group === undefined) operations.push({ kind: 'remove-raw', key });
       else operations.push({ kind: 'put-raw', key, value: sealU48(key, group.bytes) });
@@ -137,16 +177,23 @@ export class RemovedGarbage {
     this.#unsaved.clear();
   }
 
-  #groupOf(id: number): Group {
+  #groupOf(id: RemovalGroup): Group {
     let group = this.#groups.get(id);
     if (group === undefined) {
-      group = { bySegment: new Map(), bytes: 0, freedBytes: 0, isCollecting: false };
+      group = {
+        bySegment: new Map(),
+        entries: new Map(),
+        bytes: 0,
+        freedBytes: 0,
+        isCollecting: false,
+      };
       this.#groups.set(id, group);
+      this.#ended.delete(id);
     }
     return group;
   }
 
-  #collecting(): [number, Group][] {
+  #collecting(): [RemovalGroup, Group][] {
     return [...this.#groups].filter(([, { isCollecting }]) => isCollecting);
   }
 

@@ -1,4 +1,5 @@
 import { Box } from 'ink';
+import { garbageShareOf } from '../../../core/views/log-views.js';
 import type { ReactNode } from 'react';
 import type { NodeView } from '../../../core/views/node-views.js';
 import type { ShardView, StorageView } from '../../../core/views/storage-views.js';
@@ -101,7 +102,7 @@ function logFacts({ log }: ShardView): readonly [log: Fact, garbage: Fact] {
   if (log === undefined) return [fact('log', 'none in this release'), fact('garbage', 'unknown')];
   const { bytes, neededBytes, segments, freedBytes, stuckSegments } = log;
   const garbage = bytes - neededBytes;
-  const text = `${formatSize(garbage)} (${formatShare(bytes === 0 ? 0 : garbage / bytes)}), ${formatSize(freedBytes)} freed`;
+  const text = `${formatSize(garbage)} (${formatShare(garbageShareOf(log))}), ${formatSize(freedBytes)} freed`;
   return [
     fact('log', `${formatSize(bytes)} in ${countOf(segments, 'segment')}`),
     fact('garbage', text, stuckSegments > 0 ? 'warn' : undefined),

@@ -7,6 +7,7 @@ import type { NodeView } from '../../../core/views/node-views.js';
 import type { AlertView, StatusView } from '../../../core/views/status-views.js';
 import { usageTexts } from '../../../core/views/usage-views.js';
 import { textWidth } from '../../../host/text-width.js';
+import { cleanupsText } from '../../../wording/cleanup-job.js';
 import { failureLines } from '../../../wording/failure-text.js';
 import { trendOf } from '../../state/history.js';
 import { bodyArea, MIN_WIDE_COLUMNS } from '../../state/layout.js';
@@ -58,6 +59,7 @@ export function Overview({ state, tick }: ViewProps): ReactNode {
   if (isSpoken) return <SpokenOverview state={state} tick={tick} selected={current} />;
   const { status } = tick;
   const { backup, healing } = status;
+  const cleanups = cleanupsText(status.nodes);
   const { width, tall } = bodyArea(state);
   const { alerts, events } = heights(state, status, all.length);
   return (
@@ -89,6 +91,11 @@ export function Overview({ state, tick }: ViewProps): ReactNode {
         </Box>
       )}
       <PlanLine status={status} />
+      {cleanups !== undefined && (
+        <Line>
+          cleanup: <Text role="info">{clean(cleanups)}</Text>
+        </Line>
+      )}
       <Table {...table} mark={nodeMark} />
       <Alerts state={state} alerts={status.alerts} rows={alerts} />
       {tall && (
@@ -135,7 +142,13 @@ function heights(
   const { usage, backup, healing } = status;
   const alerts = status.alerts.slice(0, height);
   const isOutage = alerts.some(isOutageAlert);
-  const lines = [hasEntryPoints(status), usageTexts(usage).length > 0, backup, isChanging(status)];
+  const lines = [
+    hasEntryPoints(status),
+    usageTexts(usage).length > 0,
+    backup,
+    isChanging(status),
+    cleanupsText(status.nodes),
+  ];
   const others =
     failureRows(state, status).length +
     verdictRows(status) +

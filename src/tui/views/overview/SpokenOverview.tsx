@@ -6,6 +6,7 @@ import { countByWord, shownWord, type NodeView } from '../../../core/views/node-
 import type { AlertView } from '../../../core/views/status-views.js';
 import { countOf } from '../../../stdx/wording.js';
 import { failureCause } from '../../../wording/failure-text.js';
+import { cleanupsText } from '../../../wording/cleanup-job.js';
 import { changesText, waitingText } from '../../../wording/plan-text.js';
 import { operationsVerdict } from '../../../wording/verdict.js';
 import { pasted } from '../../text/advice.js';
@@ -27,6 +28,7 @@ export function SpokenOverview(
   const { state, tick, selected } = props;
   const { status } = tick;
   const { nodes, ranges, plan, staged, backup, healing, failures, rejections } = status;
+  const cleanups = cleanupsText(nodes);
   const topics = status.alerts.map(({ code, node }) => [code, node]).join();
   const alerts = useMemo(() => status.alerts, [topics, Math.floor(status.atMs / RENEW_MS)]);
   const states = countByWord(nodes).map(([word, count]) => `${count} ${word}`);
@@ -50,6 +52,7 @@ export function SpokenOverview(
         </Text>
       )}
       {staged.length > 0 && <Text>{waitingText(staged)}.</Text>}
+      {cleanups !== undefined && <Text>Cleanup: {cleanups}.</Text>}
       {backup && <Text>Backup: {scheduleStateText(backup, status.atMs)}.</Text>}
       {healing && <Text>{healingText(healing)}.</Text>}
       <Text>

@@ -39,11 +39,11 @@ export class CleanerUnderTest extends ClearUnderTest {
   }
 
   /** Replaces the cleaner with a new one for the given metadata. */
-  enter(metadata: ClusterMetadata | undefined, scan?: Store['scan']): void {
+  enter(metadata: ClusterMetadata | undefined, scan?: Store['scanHeads']): void {
     const { store, clock, metrics, log } = this;
     this.views = new ViewsUnderTest(metadata);
     this.#tasks = new TaskGroup(clock);
-    this.progress = new CleanupProgress({ clock, store });
+    this.progress = new CleanupProgress({ store });
     this.cleaner = new UnownedRangeCleaner({
       progress: this.progress,
       tasks: this.#tasks,
@@ -56,11 +56,12 @@ export class CleanerUnderTest extends ClearUnderTest {
       ownId: idOf(1),
       store: {
         watermarks: store.watermarks,
-        scan: (range) => {
+        counts: store.counts,
+        scan: (range) => store.scan(range),
+        scanHeads: (range) => {
           this.scans += 1;
-          return scan === undefined ? store.scan(range) : scan(range);
+          return scan === undefined ? store.scanHeads(range) : scan(range);
         },
-        scanHeads: (range) => store.scanHeads(range),
         scanSeen: (range) => store.scanSeen(range),
         remove: store.remove.bind(store),
         engine: store.engine,

@@ -104,7 +104,7 @@ describe('the dropped namespace cleaner', () => {
     await under.scheduler.advance(1_000);
     expect(left()).toEqual([600, 0, 0, 600]);
     views.change({ kind: 'drop-namespace', id: 4 });
-    expect(progress.work()).toMatchObject([{ kind: 'dropped', namespace: 4, name: 'next' }]);
+    expect(progress.work()).toMatchObject([{ group: 4, name: 'next' }]);
     await under.scheduler.advance(1_000);
     expect(left()).toEqual([600, 0, 0, 0]);
     expect(progress.work()).toEqual([]);

@@ -3,7 +3,6 @@ import { KvError } from '../../../../src/core/errors.js';
 import type { Member, MetadataChange } from '../../../../src/core/metadata/cluster-metadata.js';
 import { RING_SIZE, SLOT_COUNT } from '../../../../src/core/ring/token.js';
 import { STORE_LIMITS } from '../../../../src/core/store-limits.js';
-import type { StorageEntry } from '../../../../src/env/storage.js';
 import { idOf, nodeOf } from '../../../support/metadata/states.js';
 import { CleanerUnderTest, FOREIGN, OWN, PARTS, slotsOf } from './cleaner-harness.js';
 import { fourNodes } from './views-under-test.js';
@@ -164,10 +163,11 @@ describe('the progress of a cleanup', () => {
     await under.scheduler.advance(1_000);
     expect(under.progress.unownedShare(1)).toBe(1 / 4);
     expect(under.progress.work()).toMatchObject([
-      { kind: 'unowned', stage: 'removing', leftRecords: 200, removedRecords: 0, garbageBytes: 0 },
+      { group: 'unowned', phase: 'waiting', leftRecords: 200, removedRecords: 0, garbageBytes: 0 },
     ]);
     const { neededBytes } = under.store.engine.logFigures();
-    expect(under.progress.work()[0]!.leftBytes / neededBytes).toBeCloseTo(1 / 4, 2);
+    // So little garbage is not worth a collection.
+    expect(under.progress.work()[0]!.stayingBytes / neededBytes).toBeCloseTo(1 / 4, 2);
     await under.scheduler.advance(SOON);
     expect(under.progress.unownedShare(1)).toBe(0);
     expect(under.progress.work()).toEqual([]);
@@ -227,7 +227,7 @@ describe('a cleanup pass', () => {
     const { store } = under;
     under.enter(fourNodes(), (range) => {
       if (failures-- > 0) return failing();
-      return store.scan(range);
+      return store.scanHeads(range);
     });
     under.cleaner.start();
     await under.scheduler.advance(SOON);
@@ -238,7 +238,7 @@ describe('a cleanup pass', () => {
   });
 });
 
-function failing(): AsyncIterable<StorageEntry> {
+function failing(): AsyncIterable<never> {
   const error = new KvError('KV_STORE_FAILED', 'a block cannot be read');
   return { [Symbol.asyncIterator]: () => ({ next: () => Promise.reject(error) }) };
 }

@@ -324,7 +324,8 @@ describe('the progress of a job', () => {
       approximateSize: async () => 0,
       figures: async () => ({ levels: [], memoryBytes: 0 }),
       logFigures: () => ({ ...log }) as LogFigures,
-      logUpkeep: () => ({ reclaim, convert }) as unknown as LogUpkeep,
+      logUpkeep: () =>
+        ({ reclaim, convert, room: () => ({ freeBytes: Infinity }) }) as unknown as LogUpkeep,
     };
     const job = jobOf((progress) => compact({ engine, clock: under.clock }, scope, progress));
     await under.scheduler.advance(1_000);

@@ -43,15 +43,21 @@ describe('the jobs view', () => {
   it('lists a cleanup with its time left, and does not cancel it', () => {
     const bench = atJobs([120, 24]);
     const tick = withPlan(undefined);
-    const figures = { share: 0.75, leftMs: 60_000, freedBytes: 2 ** 30, leftBytes: 2 ** 30 };
-    const job = cleanupJob('drop', 'n1', { step: 'collecting', namespaces: ['app'], ...figures });
+    const figures = { stepShare: 0.5, leftMs: 60_000, freedBytes: 2 ** 30, leftBytes: 2 ** 30 };
+    const rest = { namespaces: ['app'], stayingBytes: 0, lacksRoom: false };
+    const job = cleanupJob('drop', 'n1', { step: 'collecting', ...rest, ...figures });
     const first = tick.status.nodes[0]!;
-    const report = first.report && { ...first.report, cleanups: { rows: [job], garbageBytes: 0 } };
+    const report = first.report && {
+      ...first.report,
+      cleanups: { rows: [job], ended: [], garbageBytes: 0 },
+    };
     const nodes = tick.status.nodes.with(0, { ...first, report });
     bench.tick({ ...tick, status: { ...tick.status, nodes } });
     expect(lineOf(bench, /drop-n1 +running/)).toMatch(/75%.* 17 MiB\/s +1m n1 +1\.0 GiB to free/);
     bench.press('/', ...'drop'.split(''), 'enter', 'C');
     expect(text(bench)).toContain('drop-n1 cannot be cancelled');
+    bench.press('esc', '1');
+    expect(text(bench)).toContain('cleanup: 1.0 GiB to free on n1 (collecting)');
   });
 
   it('lists a rolling restart, and says where to stop it', () => {

@@ -1,7 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { SLOT_SIZE } from '../../../../src/core/ring/token.js';
-import { Pacer } from '../../../../src/pacing/pacer.js';
-import { removeData } from '../../../../src/store/clear/remove-data.js';
 import { SHARD_FOLDER } from '../../../../src/store/format.js';
 import {
   DROPPED_MARKS,
@@ -34,12 +32,10 @@ it('a removal passes its empty ranges with one seek, and keeps the records betwe
   await under.fill([1], 10);
   await under.put({ namespace: 1, token: 1_001 * SLOT_SIZE });
   const runs = Array.from({ length: 400 }, (_, i) => ({ from: 5 * i + 4, to: 5 * i + 5 }));
-  const { store, clock } = under;
-  const seeks = vi.spyOn(store, 'scanHeads');
-  const parts = { store, clock, pace: new Pacer({ clock }, {}), onRemoved: () => undefined };
+  const seeks = vi.spyOn(under.store, 'scanHeads');
   // The last range lies before the others, as that of a ring that wraps does.
   const request = { namespace: 1, runs: [...runs, { from: 0, to: 1 }], isSerial: true };
-  expect(await under.settle(removeData(parts, request, new AbortController().signal))).toBe(3);
+  expect(await under.settle(under.announce(request)())).toBe(3);
   expect(under.count(1)).toBe(8);
   expect(seeks.mock.calls.length).toBeLessThan(30);
 });
@@ -75,10 +71,10 @@ describe('a dropped namespace', () => {
 
   it('is never copied by a collector that runs before the removal has reached it', async () => {
     await under.fill([1, 2], RECORDS);
-    await under.fill([1], RECORDS / 2, { ms: 6, value: new Uint8Array(1) });
     const remove = under.announce(dropOf(2));
     await turn();
     const before = under.entries(2);
+    await under.fill([1], RECORDS / 2, { ms: 6, value: new Uint8Array(1) });
     await under.settle(under.store.engine.logUpkeep().reclaim(new AbortController().signal));
     expect(under.count(2)).toBeLessThan(RECORDS / 2);
     expect(under.figures.movedBytes).toBeGreaterThan(0);
@@ -147,7 +143,7 @@ describe('the garbage of unowned ranges', () => {
     under.hasClients = true;
     await under.giveAway(MOST);
     await under.crash();
-    under.removals.collect(0);
+    under.removals.collect('unowned');
     expect(await writingMs()).toBe(0);
     expect(under.store.engine.logUpkeep().excessBytes()).toBe(0);
     expect(under.removals.groups()[0]?.bytes).toBeGreaterThan(under.figures.bytes / 3);

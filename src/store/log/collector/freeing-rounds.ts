@@ -1,0 +1,81 @@
+import { workingBytesOf } from '../../disk-reserve.js';
+import type { SegmentTable } from '../segment-table.js';
+
+/** Rounds are limited while less than this many reserves are free. */
+const LIMITED_BELOW = 1.5;
+/** A round may take this share of the free space. */
+const ROUND_SHARE = 1 / 4;
+/** A byte of a batch goes to the log and to the index. */
+const DISK_BYTES = 2;
+/** The shares of the working room that upkeep leaves free, usually and while a backup pins the garbage. */
+const LEFT_SHARE = { usual: 1 / 16, pinned: 3 / 4 };
+
+interface FreeingRoundsParts {
+  readonly table: Pick<SegmentTable, 'totals'>;
+  /** Bytes written to the log and to the index since startup. */
+  readonly writtenBytes: () => number;
+  readonly reserveBytes: number;
+}
+
+/**
+ * Keeps upkeep within the reserve (docs/internals/adr/0047-ranges-are-removed-in-bulk.md).
+ *
+ * **Upkeep** is the removal of ranges, and the sweep and purge of expired and deleted values. It takes
+ * space first, and only the collector gives it back. So on a nearly full disk the two take turns: upkeep
+ * stops when it has taken a quarter of the free space, and goes on as the collector wins that back, or
+ * at once if the collector has nothing to do. It thus waits for work in progress, but not for space.
+ */
+export class FreeingRounds {
+  readonly #parts: FreeingRoundsParts;
+  #measured = { freeBytes: Infinity, atWritten: 0, indexBytes: 0, isPinned: false };
+  /** What upkeep has taken, and the collector has not won back. */
+  #takenBytes = 0;
+
+  constructor(parts: FreeingRoundsParts) {
+    this.#parts = parts;
+  }
+
+  /** The free space at the last measurement, less all that was written since. */
+  get freeBytes(): number {
+    const { freeBytes, atWritten } = this.#measured;
+    return freeBytes - (this.#parts.writtenBytes() - atWritten);
+  }
+
+  /** Whether it is the collector's turn. */
+  get isSpent(): boolean {
+    const { freeBytes } = this;
+    if (freeBytes >= LIMITED_BELOW * this.#parts.reserveBytes) return false;
+    return this.#takenBytes > ROUND_SHARE * freeBytes || this.isExhausted;
+  }
+
+  /**
+   * Whether more upkeep could fail the store, or could free nothing. Only other files, deletes or a
+   * backup's links take that much of the reserve.
+   */
+  get isExhausted(): boolean {
+    const { table, reserveBytes } = this.#parts;
+    const { indexBytes, isPinned } = this.#measured;
+    const share = isPinned ? LEFT_SHARE.pinned : LEFT_SHARE.usual;
+    const leftBytes = share * workingBytesOf(reserveBytes, table.totals.bytes);
+    return reserveBytes > 0 && this.freeBytes < Math.max(leftBytes, indexBytes);
+  }
+
+  /** `indexBytes` is the room that a compaction of the index needs. */
+  measured(room: { freeBytes: number; indexBytes: number; isPinned: boolean }): void {
+    this.#measured = { atWritten: this.#parts.writtenBytes(), ...room };
+  }
+
+  /** Counts the bytes that upkeep has put into a batch. */
+  take(bytes: number): void {
+    this.#takenBytes += DISK_BYTES * bytes;
+  }
+
+  repay(bytes: number): void {
+    this.#takenBytes = Math.max(0, this.#takenBytes - Math.max(0, bytes));
+  }
+
+  /** Call it when the collector has nothing to do. */
+  begin(): void {
+    if (this.isSpent) this.#takenBytes = 0;
+  }
+}

@@ -1,0 +1,85 @@
+import type { LogFolder } from '../../../env/storage.js';
+import type { Pacer } from '../../../pacing/pacer.js';
+import { frameEntries, type FrameOperation, type Origin } from '../frame.js';
+import { plainLength, type Place } from '../index-entry.js';
+import type { LogLimits } from '../log-limits.js';
+import { SegmentReader } from '../segment-reader.js';
+import type { Segment } from '../segment-table.js';
+
+/** Maximum directory entries per step. */
+export const STEP_ENTRIES = 512;
+
+/** A segment, and the pace at which the collector reads it. */
+export interface SegmentScan {
+  readonly files: LogFolder;
+  readonly limits: LogLimits;
+  readonly pacer: Pick<Pacer, 'step'>;
+  readonly victim: Segment;
+  readonly keyFileBytes: number;
+}
+
+/** A value in the segment, live or not. */
+export interface Candidate {
+  readonly key: Uint8Array;
+  readonly place: Place;
+}
+
+export type CarriedRemoval = Extract<FrameOperation, { readonly kind: 'carried' }>;
+
+/** The entries of a part of a segment. */
+export interface Page {
+  readonly records: Candidate[];
+  readonly removals: CarriedRemoval[];
+  /** A frame was unreadable, so its entries are missing. */
+  hasGap: boolean;
+  entries: number;
+  bytes: number;
+  /** The size of `records` without compression. */
+  wantedBytes: number;
+}
+
+export function readerOf({ files, victim }: SegmentScan): SegmentReader {
+  return new SegmentReader(files, victim, { bytes: victim.bytes, skipsBadBlocks: true });
+}
+
+/** Lists a segment's removals and wanted records, one step's worth at a time. It reads no values. */
+export async function* pagesOf(
+  scan: SegmentScan,
+  isWanted: (key: Uint8Array, place: Place) => boolean,
+): AsyncGenerator<Page, void, undefined> {
+  const { keyFileBytes, limits, pacer } = scan;
+  const nextMax = (): Pick<Page, 'entries' | 'wantedBytes'> => ({
+    entries: pacer.step(STEP_ENTRIES),
+    wantedBytes: pacer.step(limits.moveBytes),
+  });
+  let page = emptyPage();
+  let max = nextMax();
+  for await (const frame of readerOf(scan).frames(keyFileBytes)) {
+    if (typeof frame === 'number') {
+      page.hasGap = true;
+      continue;
+    }
+    page.bytes += frame.directory.length;
+    const origin: Origin = { segment: frame.segment, position: frame.position };
+    for (const { operation, place } of frameEntries(frame)) {
+      if (operation.kind === 'put' && place !== undefined) {
+        if (isWanted(operation.key, place)) {
+          page.records.push({ key: operation.key, place });
+          page.wantedBytes += plainLength(place);
+        }
+        page.bytes += place.length;
+      } else if (operation.kind === 'carried') page.removals.push(operation);
+      else if (operation.kind === 'remove')
+        page.removals.push({ kind: 'carried', key: operation.key, origin });
+      const hasRoom = page.bytes < limits.moveBytes && page.wantedBytes < max.wantedBytes;
+      if (++page.entries < max.entries && hasRoom) continue;
+      yield page;
+      [page, max] = [emptyPage(), nextMax()];
+    }
+  }
+  yield page;
+}
+
+function emptyPage(): Page {
+  return { records: [], removals: [], hasGap: false, entries: 0, bytes: 0, wantedBytes: 0 };
+}
