@@ -14,8 +14,8 @@ export function newestViewOf(cluster: SimCluster): ClusterView | undefined {
 }
 
 /**
- * Names of a record's write replicas in the newest view. Undefined if there is no view or no such
- * namespace.
+ * Names of a record's write replicas in the newest view. A dropped namespace has none. Undefined if
+ * there is no view, or the namespace is newer.
  */
 export function ownersOfData(
   cluster: SimCluster,
@@ -24,7 +24,8 @@ export function ownersOfData(
   const view = newestViewOf(cluster);
   const { namespace: id, token } = decodeDataKey(dataKey);
   const namespace = view?.metadata.namespaces.find((one) => one.id === id);
-  if (view === undefined || namespace === undefined) return undefined;
+  if (view === undefined || id > view.metadata.epoch) return undefined;
+  if (namespace === undefined) return [];
   return view
     .ownersOf(namespace, token)
     .write.map((nodeId) => memberOf(view.metadata, nodeId)?.name ?? nodeId);

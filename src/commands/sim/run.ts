@@ -89,6 +89,9 @@ for the rules and the scenario file syntax.`);
     compression: Flags.boolean({ summary: 'switch compression on and off, and compact nodes' }),
     feed: Flags.boolean({ summary: 'turn the change feed on, and check the copies built from it' }),
     churn: Flags.boolean({ summary: 'write ever new keys, and purge expired values early' }),
+    'full-disks': Flags.boolean({
+      summary: 'end the run by filling the disks with data, which must then be freed',
+    }),
     heal: Flags.boolean({
       summary: 'turn healing on and let a machine die for good; needs 4 nodes in a data centre',
     }),
@@ -128,6 +131,7 @@ for the rules and the scenario file syntax.`);
       hosts,
       racks,
       ...drills,
+      fullDisks: flags['full-disks'],
     };
     if (isFaultFree(schedule, size.minutes))
       await this.note(
@@ -216,6 +220,7 @@ function extrasOf(options: CampaignPlan['options']): readonly string[] {
     ...(ringChanges === true ? ['ring-changes'] : []),
     ...(options.heal === true ? ['heal'] : []),
     ...(options.compression === true ? ['compression'] : []),
+    ...(options.fullDisks === true ? ['full-disks'] : []),
     ...(options.feed === true ? ['feed'] : []),
     ...(routers === undefined ? [] : [`routers ${routers}`]),
     ...(options.churn === true ? ['churn'] : []),

@@ -37,6 +37,8 @@ export interface SimOptions {
   readonly settings?: boolean | undefined;
   /** Whether expired values are purged early, and one more client writes ever new keys. */
   readonly churn?: boolean | undefined;
+  /** Whether the run ends by filling the disks with data, and freeing it. */
+  readonly fullDisks?: boolean | undefined;
   /** Whether the change feed is on, and consumers build copies from it. */
   readonly feed?: boolean | undefined;
   /** Three of every four clients use this many routers, which have faults of their own. */

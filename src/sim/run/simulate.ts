@@ -38,6 +38,7 @@ import { DirectWatch } from './direct-watch.js';
 import { FailingRepairs } from './failing-repairs.js';
 import { Findings } from './findings.js';
 import { hasForgetDrill } from './forget-drill.js';
+import { DRILL_RESERVE_BYTES, FullDiskDrill } from './full-disk-drill.js';
 import { HealDrill } from './heal-drill.js';
 import { HintWatch } from './hint-watch.js';
 import { IndexWatch } from './index-watch.js';
@@ -251,6 +252,10 @@ class Simulation {
     keys.push(...(churn?.keys() ?? []));
     await checkConvergence(this.#world, auditor, { keys, findings: this.#findings });
     await checkStuckClocks(this.#world, this.#findings);
+    if (this.#options.fullDisks === true) {
+      await new FullDiskDrill(this.#world, chanceOf(seed, 'full disks'), this.#findings).run();
+      await checkConvergence(this.#world, auditor, { keys, findings: this.#findings });
+    }
     if (this.#mode !== undefined) await this.#mode.audit(modeAuditor);
     await this.#feed?.finalCheck(modeAuditor.client);
     if (this.#options.ringChanges === true) await checkLeftovers(this.#world, this.#findings);
@@ -487,6 +492,7 @@ function clusterOf(scheduler: Scheduler, options: SimOptions): SimCluster {
   cluster.startOptions = {
     cacheBytes: options.cacheBytes ?? cacheBytesOf(seed),
     ...logOrderOf(seed),
+    ...(options.fullDisks === true && { diskReserveBytes: DRILL_RESERVE_BYTES }),
   };
   cluster.settings = settingsOf(chanceOf(seed, 'settings'), graceMs);
   if (options.churn === true) cluster.settings = withEarlyPurge(cluster.settings);

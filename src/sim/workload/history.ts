@@ -130,6 +130,7 @@ export type RuleName =
   | 'work-over-budget'
   | 'work-starved'
   | 'backlog-grows'
+  | 'disk-stays-full'
   | 'waits-for-ever'
   | 'works-for-ever'
   | 'assertion'
