@@ -84,6 +84,11 @@ export const ALERTS = {
     next: 'Correct the setting, or change the rack with a plan.',
     degrades: 'never',
   },
+  KV_REPLICAS_CROWDED: {
+    means: 'Several replicas of a key share a rack or a host, now or after a plan.',
+    next: 'Correct the racks, or add racks or hosts until each replica has its own.',
+    degrades: 'never',
+  },
   KV_AWAITING_NODES: {
     means: 'A new cluster refuses writes until the number of nodes in --initial-nodes has joined.',
     next: 'Start the other nodes, or restart any node with the right --initial-nodes.',

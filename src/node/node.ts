@@ -191,6 +191,7 @@ export class KvNode {
    */
   async awaitVoters(): Promise<void> {
     this.readiness.setAnnouncing(true);
+    await this.#cluster.metadata.settlePlace(VOTERS_MS);
     const isSettled = await this.#cluster.metadata.settleVoters(VOTERS_MS);
     this.readiness.setAnnouncing(false);
     if (isSettled) return;

@@ -23,6 +23,7 @@ const COMMANDS: Partial<Record<ErrorCode | AlertCode, readonly string[]>> = {
   KV_RING_DISAGREES: ['kv ring show'],
   KV_MIXED_RELEASES: ['kv cluster upgrade'],
   KV_RACK_DIFFERS: ['kv help node set-rack'],
+  KV_REPLICAS_CROWDED: ['kv node list', 'kv help node set-rack'],
   KV_NO_WAY_BACK: ['kv cluster upgrade'],
   KV_ONE_DATA_CENTRE: ['kv help dc add'],
   KV_AWAITING_NODES: ['kv status --until healthy', 'kv help node start'],

@@ -3,6 +3,7 @@ import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { ringMembers } from '../../core/metadata/replication.js';
 import type { RingLayout } from '../../core/ring/ring-layout.js';
 import type { Place } from '../../core/ring/topology.js';
+import { DEFAULT_RACK } from '../../core/views/locations.js';
 
 /** The requested placement of hypothetical nodes. */
 export interface RequestedPlaces {
@@ -59,5 +60,5 @@ function dataCentre(layout: Pick<RingLayout, 'members'>, wanted: string | undefi
 /** Returns the rack with the fewest nodes, breaking ties by name. */
 function emptiest(nodesIn: ReadonlyMap<string, number>): string {
   const racks = [...nodesIn].sort(([a, x], [b, y]) => x - y || (a < b ? -1 : 1));
-  return racks[0]?.[0] ?? 'rack1';
+  return racks[0]?.[0] ?? DEFAULT_RACK;
 }

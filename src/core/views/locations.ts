@@ -1,6 +1,9 @@
 import { sortedByName } from '../../stdx/compare-names.js';
 import { groupBy } from '../../stdx/maps.js';
 
+/** The rack of a node that was started without one. */
+export const DEFAULT_RACK = 'rack1';
+
 interface NodeLocation {
   readonly host: string;
   readonly dc: string;
@@ -75,6 +78,15 @@ function groupedBy<Node>(
 ): readonly NamedNodes<Node>[] {
   const groups = [...groupBy(nodes, nameOf)].map(([name, group]) => ({ name, nodes: group }));
   return sortedByName(groups, ({ name }) => name);
+}
+
+/** Names one of several hosts that is in several racks. Placement prefers a new rack to a new host. */
+export function splitHost(
+  nodes: readonly (NodeLocation & { readonly rack: string })[],
+): string | undefined {
+  const hosts = hostsOf(nodes);
+  const split = hosts.find((host) => new Set(host.nodes.map(({ rack }) => rack)).size > 1);
+  return hosts.length > 1 ? split?.host : undefined;
 }
 
 /** Whether grouping by host is useful: there are several, and one has several nodes. */

@@ -7,7 +7,8 @@ import { LIMITS } from '../../core/limits.js';
 import type { ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
 import { awaitingNodes } from '../../core/metadata/initial-nodes.js';
 import { DEFAULT_NAMESPACE, namespaceNamed } from '../../core/metadata/namespaces.js';
-import { copiesByCentre } from '../../core/metadata/replication.js';
+import { copiesByCentre, ringMembers } from '../../core/metadata/replication.js';
+import { crowdingOf, crowdingText } from '../../core/rebalance/crowding.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import { isLate } from '../../core/repair/oldest-repair.js';
 import type { RepairReport } from '../../core/repair/repair-views.js';
@@ -15,6 +16,7 @@ import { securityReports } from '../../core/security/security-summary.js';
 import { clientLimitText } from '../../core/views/client-limit.js';
 import { corruptionText, unreadableText } from '../../core/views/damage-views.js';
 import type { LevelsView } from '../../core/views/level-views.js';
+import { centresOf, splitHost } from '../../core/views/locations.js';
 import { stuckText } from '../../core/views/log-views.js';
 import type { NodeReport, NodeView } from '../../core/views/node-views.js';
 import type { AlertView } from '../../core/views/status-views.js';
@@ -44,6 +46,8 @@ import { reachAlerts } from './reach-alerts.js';
 import { tombstoneAlerts } from './tombstone-alerts.js';
 import { voterAlerts } from './voter-alerts.js';
 
+const SET_RACK = 'kv help node set-rack';
+
 /** Returns the active alerts, most severe first. */
 export function* alertsOf(
   context: ViewContext,
@@ -64,6 +68,7 @@ export function* alertsOf(
     ...clusterAlerts(context, nodes),
     ...rackAlerts(context.view.metadata, nodes),
     ...tombstoneAlerts(context.view.metadata, nodes, context.atMs),
+    ...crowdingAlerts(context.view.metadata),
     ...hotKeyAlerts(reports),
     ...latencyAlerts(reports, nodes, context.view.metadata.settings),
     ...backupAlerts(context.view.metadata, context.atMs),
@@ -268,8 +273,28 @@ function rackAlerts({ plan }: ClusterMetadata, nodes: readonly NodeView[]): Aler
   const also =
     more.length === 0 ? '' : ` (also differing: ${namesText(more.map(({ name }) => name))})`;
   const message = `${first.name} is in rack ${first.rack}, but was started with --rack ${first.report?.startedRack ?? ''}${also}: correct the setting, or change the rack with a plan`;
-  const hints = ['kv help node set-rack'];
-  return [alert('warn', 'KV_RACK_DIFFERS', { node: undefined, message, hints })];
+  return [alert('warn', 'KV_RACK_DIFFERS', { node: undefined, message, hints: [SET_RACK] })];
+}
+
+/** Alerts on replicas that share a rack or a host. */
+function crowdingAlerts(metadata: ClusterMetadata): AlertView[] {
+  const crowded = (message: string, command: string): AlertView =>
+    alert('warn', 'KV_REPLICAS_CROWDED', { node: undefined, message, hints: [command] });
+  const splits = centresOf(ringMembers(metadata)).flatMap(({ nodes }) => splitHost(nodes) ?? []);
+  return [
+    ...crowdingOf(metadata, 'rack').map((one) =>
+      crowded(`${crowdingText(one, 'has')}: correct the racks, or add one`, SET_RACK),
+    ),
+    ...crowdingOf(metadata, 'host').map((one) =>
+      crowded(`${crowdingText(one, 'has')}: add a host`, 'kv help node start'),
+    ),
+    ...splits.map((host) =>
+      crowded(
+        `host ${host} is in several racks, so it can hold several replicas of a key: give all its nodes one rack`,
+        SET_RACK,
+      ),
+    ),
+  ];
 }
 
 /** Alerts once on each unfinished restore. */

@@ -16,6 +16,7 @@ import { majority, nextVoters } from '../../core/metadata/voters.js';
 import type { Timer } from '../../env/clock.js';
 import { TaskGroup } from '../../env/task-group.js';
 import type { ContextParts, Readiness } from '../services.js';
+import { restagingEntry, stagedJoinOf } from './admit-member.js';
 import type { ChangeDriver, Decide } from './change-driver.js';
 import type { LogReplica } from './log-replica.js';
 
@@ -82,6 +83,16 @@ export class LogUpkeep {
   /** Schedules the work that was deferred until this node could vote. */
   resume(): void {
     this.#scheduleChange();
+  }
+
+  /** Records a waiting node's new place now, so that no plan starts with the old one. */
+  async settlePlace(maxMs: number): Promise<void> {
+    const { driver, logReplica, readiness } = this.#options;
+    const state = logReplica.state();
+    if (state === undefined || this.#movedJoiner(state) === undefined) return;
+    // After a failure, the upkeep retries and logs the reason.
+    if (readiness.refusesToVote() === undefined)
+      await driver.change((view) => this.#decide(view), maxMs).catch(expected);
   }
 
   /**
@@ -203,7 +214,10 @@ export class LogUpkeep {
     else this.#proposeAfter(againMs * (0.5 + random.nextFloat() / 2));
   }
 
-  #decide({ metadata }: ClusterView): MetadataChange | undefined {
+  #decide(view: ClusterView): ReturnType<Decide> {
+    const { metadata } = view;
+    const moved = this.#movedJoiner(metadata);
+    if (moved !== undefined) return restagingEntry(this.#options, view, moved);
     const member = this.#changedDescriptor(metadata);
     if (member !== undefined) return { kind: 'update', member };
     const voters = this.#nextLiveVoters(metadata);
@@ -235,7 +249,7 @@ export class LogUpkeep {
 
   /**
    * Returns this node's new descriptor if the one in the log is out of date. Once the cluster holds
-   * data, the node keeps the host, rack and data centre in the log, whatever its settings say.
+   * data, the node keeps the host, rack and data centre in the log, unless it still waits to join.
    */
   #changedDescriptor(metadata: ClusterMetadata): NodeDescriptor | undefined {
     const { self } = this.#options;
@@ -243,11 +257,19 @@ export class LogUpkeep {
     if (member === undefined || this.#descriptor === undefined) return undefined;
     const known = descriptorOf(member);
     let wanted: NodeDescriptor = { ...this.#descriptor, name: known.name };
-    if (metadata.opened && !sameLocation(known, wanted)) {
+    const isPlaced = metadata.opened && stagedJoinOf(metadata, self) === undefined;
+    if (isPlaced && !sameLocation(known, wanted)) {
       this.#warnOfPlace(known, wanted);
       wanted = { ...wanted, host: known.host, rack: known.rack, dc: known.dc };
     }
     return canonicalJson(known) === canonicalJson(wanted) ? undefined : wanted;
+  }
+
+  /** Returns the new descriptor if only staging this node's join again can record it. */
+  #movedJoiner(metadata: ClusterMetadata): NodeDescriptor | undefined {
+    const known = memberOf(metadata, this.#options.self);
+    const wanted = this.#changedDescriptor(metadata);
+    return metadata.opened && known && wanted && !sameLocation(known, wanted) ? wanted : undefined;
   }
 
   #warnOfPlace(known: NodeDescriptor, wanted: NodeDescriptor): void {

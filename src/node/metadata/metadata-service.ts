@@ -115,6 +115,11 @@ export class LogService implements MetadataService {
     this.#upkeep.resume();
   }
 
+  /** See `LogUpkeep.settlePlace`. */
+  settlePlace(maxMs: number): Promise<void> {
+    return this.#upkeep.settlePlace(maxMs);
+  }
+
   /** See `LogUpkeep.settleVoters`. */
   settleVoters(maxMs: number): Promise<boolean> {
     return this.#upkeep.settleVoters(maxMs);

@@ -1,34 +1,22 @@
 import type { ClusterMetadata, Member, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { clusterViewOf, type ClusterView } from '../../core/metadata/cluster-view.js';
 import { memberOf } from '../../core/metadata/member-of.js';
-import {
-  copiesByCentre,
-  countIn,
-  effectiveReplication,
-  ringMembers,
-} from '../../core/metadata/replication.js';
+import { copiesByCentre, countIn, effectiveReplication } from '../../core/metadata/replication.js';
 import { userNamespaces } from '../../core/metadata/restart-lease.js';
-import type { MovedPiece } from '../../core/rebalance/move-between.js';
 import { forgottenBy } from '../../core/rebalance/forgotten.js';
 import { adaptChanges } from '../../core/rebalance/later-changes.js';
 import { departingIn } from '../../core/rebalance/plan-entries.js';
 import { stateAfter } from '../../core/rebalance/planned-state.js';
 import type { PlannedChange } from '../../core/rebalance/topology-plan.js';
 import type { PlanCheck } from '../../core/rebalance/topology-views.js';
-import { centresOf, hostsOf, racksOf } from '../../core/views/locations.js';
 import { livenessIn } from '../../core/views/node-views.js';
 import type { Steps } from '../../stdx/steps.js';
-import { countOf, namesText } from '../../stdx/wording.js';
+import { namesText } from '../../stdx/wording.js';
 import { diskChecks } from './disk-checks.js';
-import { IRREVERSIBLE, warning } from './namespace-effects.js';
-import {
-  countRanges,
-  movesOf,
-  type CheckedPlan,
-  type Move,
-  type PlanInputs,
-} from './plan-preview.js';
+import { IRREVERSIBLE } from './namespace-effects.js';
+import { movesOf, type CheckedPlan, type Move, type PlanInputs } from './plan-preview.js';
 import { quorumCheck } from './quorum-check.js';
+import { spreadChecks } from './spread-checks.js';
 import { upCheck } from './up-check.js';
 
 /**
@@ -45,10 +33,9 @@ export function* checksOf(plan: CheckedPlan, inputs: PlanInputs): Steps<readonly
     yield* upCheck(plan, inputs),
     copiesCheck(plan),
     ...resumeChecks(plan),
-    ...(yield* hostChecks(plan, moves)),
+    ...(yield* spreadChecks(plan, moves)),
     ...(yield* removalAdvice(plan.view, moves)),
     ...nodesChecks(plan),
-    ...rackWarnings(plan).map(warning),
     ...(yield* diskChecks(plan.view, moves, inputs.reports)),
     releaseCheck(plan, inputs),
   ];
@@ -240,30 +227,6 @@ function nodesChecks({ view, changes }: CheckedPlan): readonly PlanCheck[] {
     );
 }
 
-/** Warns of new racks that protect less, or load their nodes more, than an operator would expect. */
-function rackWarnings({ view: { metadata }, changes }: CheckedPlan): readonly string[] {
-  const moved = new Set(changes.flatMap((one) => (one.kind === 'rack' ? [one.nodeId] : [])));
-  if (moved.size === 0) return [];
-  const members = ringMembers(stateAfter(metadata, changes));
-  return centresOf(members).flatMap(({ name: dc, nodes }) => {
-    if (!nodes.some(({ nodeId }) => moved.has(nodeId))) return [];
-    const racks = racksOf(nodes).toSorted((a, b) => a.nodes.length - b.nodes.length);
-    const small = racks[0]!;
-    const large = racks[racks.length - 1]!;
-    const hosts = hostsOf(nodes);
-    const split = hosts.find((host) => new Set(host.nodes.map(({ rack }) => rack)).size > 1);
-    return [
-      racks.length < 3 &&
-        `${dc} will have ${countOf(racks.length, 'rack')}: it takes 3 to keep every quorum when a rack fails`,
-      large.nodes.length >= 1.5 * small.nodes.length &&
-        `rack ${small.name} will have ${countOf(small.nodes.length, 'node')} and rack ${large.name} ${large.nodes.length}: a node in a smaller rack can hold more data`,
-      split !== undefined &&
-        hosts.length > 1 &&
-        `host ${split.host} will be in several racks, so it can hold several replicas of a key: give all its nodes one rack`,
-    ].filter((text) => text !== false);
-  });
-}
-
 function releaseCheck({ view }: CheckedPlan, { reports }: PlanInputs): PlanCheck {
   const releases = new Set([...reports.values()].map(({ release }) => release));
   const passed = releases.size <= 1;
@@ -275,35 +238,6 @@ function releaseCheck({ view }: CheckedPlan, { reports }: PlanInputs): PlanCheck
 
 function nameIn(view: ClusterView, nodeId: NodeId): string {
   return view.metadata.members.find((member) => member.nodeId === nodeId)?.name ?? nodeId;
-}
-
-/**
- * Warns if a plan puts more replicas of a range on one machine than it had there before. Placement
- * does that only when there are fewer machines than replicas.
- */
-function* hostChecks(
-  { view, changes }: CheckedPlan,
-  moves: readonly Move[],
-): Steps<readonly PlanCheck[]> {
-  const { members } = view.metadata;
-  const hosts = new Map(members.map(({ nodeId, dc, host }) => [nodeId, `${dc}/${host}`]));
-  const shared = (owners: readonly NodeId[]): number =>
-    owners.length - new Set(owners.map((nodeId) => hosts.get(nodeId))).size;
-  if (new Set(hosts.values()).size === 1) {
-    // Only new nodes suggest that the cluster will survive more than before.
-    if (!changes.some(({ kind }) => kind === 'join')) return [];
-    const message = `all nodes are on host ${members[0]?.host}, so all replicas fail together: add a host, or correct --host`;
-    return [{ name: 'nodes', passed: false, message }];
-  }
-  const isCrowded = (one: MovedPiece): boolean => shared(one.next) > shared(one.old);
-  const crowded: Move[] = [];
-  for (const move of moves) if ((yield* countRanges([move], isCrowded)) > 0) crowded.push(move);
-  if (crowded.length === 0) return [];
-  const names = crowded
-    .flatMap(({ namespaces }) => userNamespaces(namespaces).map(({ name }) => name))
-    .join(' ');
-  const message = `${yield* countRanges(crowded, isCrowded)} ranges of ${names} will have several replicas on one host, which then fail together: add a host`;
-  return [{ name: 'nodes', passed: false, message }];
 }
 
 /** Removal is advised if it is at least this many times faster. */

@@ -1,3 +1,4 @@
+import { DEFAULT_RACK } from '../../core/views/locations.js';
 import { REDIS_SETTINGS } from '../redis/redis-settings.js';
 
 /** A setting, available as the flag `--NAME`, a variable such as `KV_NODE_NAME`, and a TOML key. */
@@ -148,7 +149,7 @@ export const NODE_SETTINGS = [
     name: 'rack',
     value: 'text',
     helpValue: 'NAME',
-    fallback: 'rack1',
+    fallback: DEFAULT_RACK,
     help: 'rack name; replicas spread across racks',
   },
   {

@@ -97,7 +97,7 @@ it('a node that starts with another rack keeps its own, and says so until a plan
   await cluster.change('n1', into({ n2: 'b' }), START);
   await cluster.planEnds();
   await cluster.scheduler.advance(5_000);
-  expect((await status()).alerts).toEqual([]);
+  expect((await status()).alerts).toMatchObject([{ code: 'KV_REPLICAS_CROWDED' }]);
 });
 
 it('racks are checked before anything changes', async () => {

@@ -5,6 +5,7 @@ import { KvError } from '../../../core/errors.js';
 import { GOSSIP_LIMITS } from '../../../core/gossip-limits.js';
 import { isStrictName } from '../../../core/metadata/names.js';
 import { STORE_LIMITS } from '../../../core/store-limits.js';
+import { DEFAULT_RACK } from '../../../core/views/locations.js';
 import type { BackupAccess } from '../../../host/backup/backup-target.js';
 import { isWildcard, type HostPort } from '../../../host/host-port.js';
 import { redisConfig } from '../../../server/redis/redis-settings.js';
@@ -100,7 +101,7 @@ export function nodeConfig(raw: RawSettings): NodeConfig {
     tlsDir: raw['tls-dir']?.value,
     metricsAccess: raw['metrics-access']?.value ?? 'auto',
     host: raw.host?.value ?? defaultName,
-    rack: raw.rack?.value ?? 'rack1',
+    rack: raw.rack?.value ?? DEFAULT_RACK,
     dc: raw.dc?.value ?? 'dc1',
     vnodes: raw.vnodes?.value ?? 128,
     diskReserveBytes: raw['disk-reserve']?.value ?? STORE_LIMITS.diskReserveBytes,
