@@ -58,7 +58,7 @@ export function renderStatus(
   const isSummary = all !== true && isTooLong(nodes.length, options);
   const alerts = alertLines(isSummary ? fewAlerts(selected.alerts) : selected.alerts, options);
   const commands = [...alertCommands(selected.alerts, options), ...planChangeCommands(view)];
-  const advice = adviceLines(commands, options);
+  const advice = adviceLines([...new Set(commands)], options);
   const columns = nodeColumns(view);
   const table = (): readonly string[] => {
     if (routers === true) return routerLines(view, options, all);

@@ -20,16 +20,20 @@ export async function changeNode(
 ): Promise<void> {
   await withPlan(command, flags, (session) => {
     const { described } = session;
+    const joins = described.nodes.filter(({ membership }) => membership === 'joining');
+    // New nodes may wait on the machine whose nodes they replace.
+    const isOld = (node: string): boolean =>
+      !('by' in change) || !joins.some((one) => one.name === node);
     const [name, subject] =
       'host' in change
-        ? [change.host, hostText(change.host, namesOnHost(described, change.host))]
+        ? [change.host, hostText(change.host, namesOnHost(described, change.host).filter(isOld))]
         : [change.node, change.node];
     const forgets = change.action === 'forget' || 'isForgotten' in change;
     return carryOut(session, {
       change,
       flags,
       decisions: decisionsIn(flags),
-      decisionHints: change.action === 'replace' ? DECISION_HINTS : undefined,
+      decisionHints: 'by' in change ? DECISION_HINTS : undefined,
       confirmation: { name: forgets ? described.cluster : name, what: what(subject) },
     });
   });

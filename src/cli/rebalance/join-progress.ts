@@ -1,5 +1,6 @@
 import { badUsage, KvError } from '../../core/errors.js';
 import { joinCommand, waitingText } from '../../wording/plan-text.js';
+import { replaceAdvice } from '../../wording/replace-advice.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { PlannedChangeView, TopologyView } from '../../core/rebalance/topology-views.js';
 import type { DescribeView } from '../../core/views/describe-views.js';
@@ -15,7 +16,7 @@ export function joinProgress(
   { staged, plan }: TopologyView,
   { nodes }: DescribeView,
 ): TopologyView['repeats'] {
-  const all = joinCommand(staged);
+  const all = replaceAdvice(nodes, staged)?.command ?? joinCommand(staged);
   const present = nodes.filter(({ membership }) => membership !== 'removed');
   const named = present.filter(({ name }) => names.includes(name));
   const unknown = names.find((name) => !named.some((node) => node.name === name));

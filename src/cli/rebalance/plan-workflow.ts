@@ -136,7 +136,9 @@ export async function carryOut(session: PlanSession, request: PlanRequest): Prom
   const how = { checks, commit: !stage, decisions: asks ? (decisions ?? {}) : undefined };
   const preview = (): Promise<TopologyView> =>
     changeTopology(session, change, { ...how, dryRun: true });
-  const tried = await (isInPlace(change) ? settled(preview, fails('dead'), signal) : preview());
+  // The new nodes of a machine may have the names of the old ones.
+  const mayBeInPlace = isInPlace(change) || change.action === 'replace-host';
+  const tried = await (mayBeInPlace ? settled(preview, fails('dead'), signal) : preview());
   const shown = asks ? tried : withWarnings(tried);
   if (shown.repeats !== undefined) {
     await repeatPlan(session, shown, request);
@@ -159,7 +161,7 @@ export async function carryOut(session: PlanSession, request: PlanRequest): Prom
     );
   if (blockers.length > 0 && !stage) throw refusal(blockers, hints);
   await printer.confirmPlan(() => confirm(printer, request));
-  if (isInPlace(change) && !stage) {
+  if (mayBeInPlace && !stage) {
     // The new node becomes a member first, so that the checks cover its disk and its release.
     await changeTopology(session, change, { checks });
     await settled(preview, fails('dead', 'up'), signal);
@@ -169,8 +171,8 @@ export async function carryOut(session: PlanSession, request: PlanRequest): Prom
     : (request.expected ?? shown.plan?.changes.map(({ text }) => text));
   const view = await changeTopology(session, change, { ...how, expected });
   // A commit that follows at once must find the new node up.
-  if (change.action === 'replace' && isInPlace(change) && stage && view.plan === undefined)
-    await settled(preview, joinerIsSilent(change), signal);
+  if (mayBeInPlace && stage && view.plan === undefined)
+    await settled(preview, joinerIsSilent, signal);
   if (view.repeats !== undefined) await repeatPlan(session, view, request);
   else if (stage || flags.detach) await printUnwatched(printer, view, flags);
   else await attach(session, view);
@@ -320,9 +322,10 @@ function fails(...names: readonly PlanCheck['name'][]): UnsettledTest {
   return ({ checks }) => checks.some(({ name, passed }) => names.includes(name) && !passed);
 }
 
-function joinerIsSilent({ by }: { readonly by: string }): UnsettledTest {
-  return ({ nodes }) =>
-    nodes.some((one) => one.node === by && (one.liveness !== 'up' || one.loadBytes === undefined));
+function joinerIsSilent({ nodes }: PlanPreview): boolean {
+  return nodes.some(
+    (one) => one.membership === 'joining' && (one.liveness !== 'up' || one.loadBytes === undefined),
+  );
 }
 
 /** A plan is never final when it starts, so the command has forgotten a node in a running one. */

@@ -1,5 +1,6 @@
 import { healingText, type HealingView } from '../../core/rebalance/healing-view.js';
 import { joinCommand } from '../../wording/plan-text.js';
+import { replaceAdvice } from '../../wording/replace-advice.js';
 import type { PlanReport } from '../../core/rebalance/plan-views.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { StatusView } from '../../core/views/status-views.js';
@@ -10,9 +11,10 @@ import { cleanText } from '../output/show-key.js';
 import { planParts, waitingText } from './plan-text.js';
 
 /** Returns the commands that follow from `planChangeLines`. */
-export function planChangeCommands({ staged, plan }: StatusView): readonly string[] {
+export function planChangeCommands({ staged, plan, nodes }: StatusView): readonly string[] {
+  const start = replaceAdvice(nodes, staged)?.command ?? joinCommand(staged);
   return [
-    ...(staged.length > 0 ? [(plan ? undefined : joinCommand(staged)) ?? 'kv cluster plan'] : []),
+    ...(staged.length > 0 ? [(plan ? undefined : start) ?? 'kv cluster plan'] : []),
     ...(plan === undefined ? [] : [`kv job watch ${jobOf(plan)}`]),
   ];
 }

@@ -4,6 +4,7 @@ import { topologyResult, withWarnings } from '../../cli/rebalance/plan-workflow.
 import { CHECKS_FLAG } from '../../cli/rebalance/topology-flags.js';
 import { blockersOf } from '../../core/rebalance/plan-blockers.js';
 import { planCommands, stagedCommands } from '../../wording/plan-text.js';
+import { replaceAdvice } from '../../wording/replace-advice.js';
 import type { PlanChecks, TopologyView } from '../../core/rebalance/topology-views.js';
 
 /** Shows staged or running ring changes. */
@@ -24,10 +25,11 @@ HOLDS is the share of keys that a node stores now, and AFTER is its share after 
 
   async run(): Promise<void> {
     const { flags } = await this.parse(ClusterPlan);
-    const view = await this.withClient(flags, (client) =>
-      client.askAny((node, ms) => node.topology(ms)),
+    const [view, { nodes }] = await this.withClient(flags, (client) =>
+      Promise.all([client.askAny((node, ms) => node.topology(ms)), client.describe()]),
     );
-    const frame = { checks: flags.checks, next: nextOf(view, flags.checks) };
+    const replace = view.plan ? undefined : replaceAdvice(nodes, view.staged)?.command;
+    const frame = { checks: flags.checks, next: replace ? [replace] : nextOf(view, flags.checks) };
     await this.print({
       cluster: view.cluster,
       viewedFrom: view.viewedFrom,

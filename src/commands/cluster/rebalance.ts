@@ -5,6 +5,8 @@ import { planFlags, stageFlag, YES_FLAG } from '../../cli/rebalance/topology-fla
 import { fetchRing } from '../../cli/ring/fetch-ring.js';
 import { rebalanceOf } from '../../cli/ring/rebalance-view.js';
 import { ringSnapshot } from '../../cli/ring/ring-snapshot.js';
+import { changesText } from '../../cli/rebalance/plan-text.js';
+import { COMMIT_OR_DISCARD, STAGED_HINTS } from '../../core/rebalance/staged-refusal.js';
 import { badUsage, KvError } from '../../core/errors.js';
 import { formatShare } from '../../stdx/figures.js';
 
@@ -44,12 +46,15 @@ The command shows the plan, asks for confirmation, then starts and watches it. C
     const within = percentOf(flags.within);
     await withPlan(this, flags, async (session) => {
       const snapshot = ringSnapshot(await fetchRing(session.client));
-      if (snapshot.pending !== undefined)
-        throw new KvError(
-          'KV_PLAN_REFUSED',
-          'a ring change is staged or running: rebalance after it finishes',
-          { hints: ['kv cluster plan', 'kv job list'] },
-        );
+      const { pending } = snapshot;
+      if (pending !== undefined) {
+        const what = changesText(pending.changes);
+        const [message, hints] =
+          pending.plan === undefined
+            ? [`a ring change is staged (${what}): ${COMMIT_OR_DISCARD}`, STAGED_HINTS]
+            : [`a ring change is running (${what}): rebalance after it finishes`, ['kv job list']];
+        throw new KvError('KV_PLAN_REFUSED', message, { hints });
+      }
       const { moves, imbalance } = rebalanceOf(snapshot, 1 + within / 100);
       if (moves.length === 0) {
         await this.print({

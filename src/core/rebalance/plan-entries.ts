@@ -19,6 +19,7 @@ import { describePlanned } from './describe-plan.js';
 import { forgottenBy } from './forgotten.js';
 import { adaptChanges, afterStaged, lackOfReplicas } from './later-changes.js';
 import { stateAfter } from './planned-state.js';
+import { stagedConflict } from './staged-refusal.js';
 import {
   healingPlan,
   isUrgent,
@@ -53,10 +54,21 @@ function checkReplaced(state: ClusterMetadata, nodeId: NodeId, tokens: readonly 
   const dead = state.members.find((member) => member.nodeId === nodeId);
   if (dead === undefined || !canBeDeclaredDead(state, dead))
     throw new KvError('KV_JOIN_REFUSED', `only a member that owns ranges can be replaced`);
-  if (isStaged(state, nodeId))
-    throw new KvError('KV_JOIN_REFUSED', `${dead.name} is already staged to leave or be replaced`);
+  if (isStaged(state, nodeId)) throw alreadyDeparts(state, dead, 'KV_JOIN_REFUSED');
   if (dead.tokens.length !== tokens.length || dead.tokens.some((token, i) => token !== tokens[i]))
     throw new KvError('KV_CONFIG_INVALID', `the tokens do not match those of ${dead.name}`);
+}
+
+function alreadyDeparts(
+  state: ClusterMetadata,
+  { name, nodeId }: Member,
+  code: 'KV_JOIN_REFUSED' | 'KV_PLAN_REFUSED',
+): KvError {
+  const isInWay = (one: PlannedChange): boolean => departingIn([one]).has(nodeId);
+  return stagedConflict(state, `${name} is already staged to leave or be replaced`, {
+    isInWay,
+    code,
+  });
 }
 
 /** Whether a member owns ranges, and no plan treats it as dead yet. */
@@ -74,8 +86,7 @@ export function stageLeave(
   if (how.isDead ? !canBeDeclaredDead(state, member) : member.state !== 'normal')
     throw refused(`${member.name} is ${member.state}: ${explainCannotLeave(state, member)}`);
   const { isDead, isForgotten } = how;
-  if (isStaged(state, member.nodeId))
-    throw refused(`${member.name} is already staged to leave or be replaced`);
+  if (isStaged(state, member.nodeId)) throw alreadyDeparts(state, member, 'KV_PLAN_REFUSED');
   const change: PlannedChange = {
     kind: 'leave',
     nodeId: member.nodeId,
@@ -113,7 +124,9 @@ export function stageReplication(
   const isOfNamespace = (one: PlannedChange): boolean =>
     one.kind === 'replication' && one.namespace === namespace;
   if (state.staged?.some(isOfNamespace) === true)
-    throw refused(`a replication change for ${found.name} is already staged`);
+    throw stagedConflict(state, `a replication change for ${found.name} is already staged`, {
+      isInWay: isOfNamespace,
+    });
   checkReplication(afterStaged(state), { name: found.name, replication });
   checkHome(afterStaged(state), { ...found, replication, home: home ?? found.home });
   return stage(state, {
@@ -134,7 +147,7 @@ export function stageRebalance(
   { moves }: ChangeOf<'stage-rebalance'>,
 ): ClusterMetadata {
   if (state.staged !== undefined)
-    throw refused('cannot rebalance while another change is staged; commit or discard it first');
+    throw stagedConflict(state, 'cannot rebalance while another change is staged');
   const normal = state.members.filter(({ state: is }) => is === 'normal');
   const ids = new Set(normal.map(({ nodeId }) => nodeId));
   const lost = new Set(normal.flatMap((member) => tokensAfter(moves)(member).lost));
@@ -167,9 +180,9 @@ export function stageRacks(
     checkName('rack', rack);
     const member = memberOf(state, nodeId);
     if (member?.state !== 'normal' || busy.has(nodeId))
-      throw refused(
-        `another change is staged for ${member?.name ?? nodeId}: commit or discard it first`,
-      );
+      throw stagedConflict(state, `another change is staged for ${member?.name ?? nodeId}`, {
+        isInWay: (one) => nodeOf(one) === nodeId,
+      });
     return member.rack === rack ? [] : [{ kind: 'rack', nodeId, rack }];
   });
   if (changes.length === 0) throw refused('no node would change its rack');

@@ -169,6 +169,21 @@ export interface HostChange {
   readonly host: string;
 }
 
+/** A waiting node takes over the ranges of a dead one. */
+export interface Replacement {
+  readonly action: 'replace';
+  readonly node: string;
+  readonly by: string;
+  /** Also forgets the dead node, so that the plan needs no quorum of its ranges. */
+  readonly isForgotten?: boolean | undefined;
+}
+
+/** The nodes that wait on the machine `by` replace all nodes of a dead machine. */
+export interface HostReplacement extends Pick<Replacement, 'by' | 'isForgotten'> {
+  readonly action: 'replace-host';
+  readonly host: string;
+}
+
 /** A change for a whole data centre. It always starts at once, and is safe to repeat. */
 export type DcChange =
   | { readonly action: 'add-dc'; readonly dc: string }
@@ -208,13 +223,8 @@ export type TopologyChange =
   | HostChange
   | DcChange
   | { readonly action: HostChange['action']; readonly node: string }
-  | {
-      readonly action: 'replace';
-      readonly node: string;
-      readonly by: string;
-      /** Also forgets the dead node, so that the plan needs no quorum of its ranges. */
-      readonly isForgotten?: boolean | undefined;
-    }
+  | Replacement
+  | HostReplacement
   | {
       readonly action: 'replicate';
       readonly namespace: string;

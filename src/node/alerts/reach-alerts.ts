@@ -25,7 +25,9 @@ import { shellQuote } from '../../stdx/shell-words.js';
 import { formatSize } from '../../stdx/size.js';
 import type { Steps } from '../../stdx/steps.js';
 import { namesText } from '../../stdx/wording.js';
+import type { ReplaceAdvice } from '../../wording/replace-advice.js';
 import { claimantsIn } from '../metadata/name-claims.js';
+import { replaceAdviceIn } from '../rebalance/planned-views.js';
 import { nameOf, unavailableNodes, type ViewContext } from '../reports/view-context.js';
 import { brokenLinks } from '../views/broken-links.js';
 import { heldByTarget, hintText } from './hint-alerts.js';
@@ -85,10 +87,15 @@ export function* reachAlerts(
     alerts.push(place.kind === 'host' ? withHealingAdvice(reach, alert, lost) : alert);
     for (const node of lost) silent.delete(node);
   }
-  return [
-    ...alerts,
-    ...[...silent].map((node) => withHealingAdvice(reach, nodeAlert(reach, node), [node])),
-  ];
+  for (const node of silent) alerts.push(withHealingAdvice(reach, nodeAlert(reach, node), [node]));
+  const advice = replaceAdviceIn(metadata, context.stateOf);
+  return advice === undefined ? alerts : alerts.map((alert) => withReplaceAdvice(alert, advice));
+}
+
+function withReplaceAdvice(alert: AlertView, { dead, command }: ReplaceAdvice): AlertView {
+  const names = (alert.host ?? alert.rack)?.nodes ?? [alert.node ?? ''];
+  const isAbout = alert.code === 'KV_NODE_DOWN' && names.some((name) => dead.includes(name));
+  return isAbout ? { ...alert, hints: [command, ...alert.hints] } : alert;
 }
 
 /** Suggests healing for an outage that is longer than a reboot. */

@@ -4,7 +4,9 @@ import { LIMITS } from '../../core/limits.js';
 import { userNamespaces } from '../../core/metadata/restart-lease.js';
 import { linkWarning } from '../../core/rebalance/link-need.js';
 import { undecidedAsWarnings } from '../../core/rebalance/plan-blockers.js';
-import { joinCommand } from '../../wording/plan-text.js';
+import { COMMIT_OR_DISCARD } from '../../core/rebalance/staged-refusal.js';
+import { changesText, joinCommand } from '../../wording/plan-text.js';
+import { replaceAdvice } from '../../wording/replace-advice.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { PlannedChangeView } from '../../core/rebalance/topology-views.js';
 import type { KvNode } from '../node.js';
@@ -58,7 +60,9 @@ export async function reportWaiting(
   const isNewDc = nodes.every((one) => one.dc !== dc || one.tokens.length === 0);
   const start = isNewDc
     ? `kv dc add ${dc} --dry-run`
-    : (joinCommand(view.staged) ?? 'kv cluster commit');
+    : (replaceAdvice(nodes, view.staged)?.command ??
+      joinCommand(view.staged) ??
+      'kv cluster commit');
   print(
     `${node.name} is waiting to join ${view.cluster}: it owns no data until a plan adds it${why}\ntry: ${start} ${at}\n     kv cluster plan ${at}`,
   );
@@ -83,7 +87,9 @@ async function begin(
     }
     // The plan has already finished.
     if (!staged.some((change) => isJoinOf(change, name))) return undefined;
-    if (staged.some(({ kind }) => kind !== 'join')) return 'other changes are also staged';
+    const others = staged.filter(({ kind }) => kind !== 'join');
+    if (others.length > 0)
+      return `other changes are also staged (${changesText(others)}): ${COMMIT_OR_DISCARD}`;
     const request = { change: { action: 'commit' }, checks: 'strict', commit: true } as const;
     try {
       await admin.topology.change({ ...request, dryRun: false }, LIMITS.clientTotalMs);

@@ -21,6 +21,7 @@ import { forgottenIn } from '../../core/rebalance/forgotten.js';
 import { dcsIn, type ReplicaCounts } from '../../core/rebalance/link-need.js';
 import { departingIn, planRunningError } from '../../core/rebalance/plan-entries.js';
 import { stateAfter } from '../../core/rebalance/planned-state.js';
+import { stagedConflict } from '../../core/rebalance/staged-refusal.js';
 import { jobOf, type PlannedChange } from '../../core/rebalance/topology-plan.js';
 import type {
   DcChange,
@@ -79,11 +80,9 @@ function addEntry(
   if (namespaces.length === 0 && !staged.some(isJoin)) return 'done';
   const others = staged.filter((one) => !isJoin(one) && one.kind !== 'replication');
   if (others.length > 0)
-    throw new KvError(
-      'KV_PLAN_REFUSED',
-      `other changes are staged (${namesText(textsOf(state, others), { max: 3, separator: ', ' })}): commit all of them together, or discard those first`,
-      { hints: ['kv cluster plan', 'kv help cluster commit'] },
-    );
+    throw stagedConflict(state, 'other changes are staged', {
+      isInWay: (one) => others.includes(one),
+    });
   return namespaces.length === 0 ? { kind: 'begin-plan' } : { kind: 'alter-and-begin', namespaces };
 }
 

@@ -7,6 +7,7 @@ import { restartOf } from '../../core/metadata/restart-lease.js';
 import { majority } from '../../core/metadata/voters.js';
 import type { HealingView } from '../../core/rebalance/healing-view.js';
 import { changeHealing, type HealingChange } from '../../core/rebalance/healing.js';
+import { stagedText } from '../../core/rebalance/staged-refusal.js';
 import { healingPlan, jobOf } from '../../core/rebalance/topology-plan.js';
 import { hostsOf, machineOf } from '../../core/views/locations.js';
 import type { NodeReport, PeerLivenessView } from '../../core/views/node-views.js';
@@ -163,7 +164,11 @@ function operatorObstacle({ view, down, wallMs }: HealFacts): Obstacle | undefin
   if (down.some((one) => restartOf(view.metadata, one, wallMs) !== undefined))
     return ['restart', 'it is part of a rolling restart'];
   if (plan !== undefined) return ['plan', `plan ${jobOf(plan)} must end first`];
-  if (staged !== undefined) return ['staged', 'changes are staged; commit or discard them'];
+  if (staged !== undefined)
+    return [
+      'staged',
+      `changes are staged (${stagedText(view.metadata, staged)}); commit or discard them`,
+    ];
   if (!down.some(({ nodeId }) => healing?.spared.includes(nodeId) === true)) return undefined;
   return ['cancelled', 'an operator cancelled the removal; set healing again to allow it'];
 }

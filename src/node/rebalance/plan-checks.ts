@@ -3,7 +3,7 @@ import { clusterViewOf, type ClusterView } from '../../core/metadata/cluster-vie
 import { memberOf } from '../../core/metadata/member-of.js';
 import { copiesByCentre, countIn, effectiveReplication } from '../../core/metadata/replication.js';
 import { userNamespaces } from '../../core/metadata/restart-lease.js';
-import { forgottenBy } from '../../core/rebalance/forgotten.js';
+import { forgottenBy, forgottenIn } from '../../core/rebalance/forgotten.js';
 import { adaptChanges } from '../../core/rebalance/later-changes.js';
 import { departingIn } from '../../core/rebalance/plan-entries.js';
 import { stateAfter } from '../../core/rebalance/planned-state.js';
@@ -13,8 +13,9 @@ import { livenessIn } from '../../core/views/node-views.js';
 import type { Steps } from '../../stdx/steps.js';
 import { namesText } from '../../stdx/wording.js';
 import { diskChecks } from './disk-checks.js';
-import { IRREVERSIBLE } from './namespace-effects.js';
+import { IRREVERSIBLE, warning } from './namespace-effects.js';
 import { movesOf, type CheckedPlan, type Move, type PlanInputs } from './plan-preview.js';
+import { replaceAdviceIn } from './planned-views.js';
 import { quorumCheck } from './quorum-check.js';
 import { spreadChecks } from './spread-checks.js';
 import { upCheck } from './up-check.js';
@@ -29,6 +30,7 @@ export function* checksOf(plan: CheckedPlan, inputs: PlanInputs): Steps<readonly
     ...deadChecks(plan, inputs),
     ...leaverChecks(plan, inputs),
     ...maintenanceChecks(plan),
+    ...keptDeadChecks(plan, inputs),
     yield* quorumCheck(plan, moves, inputs),
     yield* upCheck(plan, inputs),
     copiesCheck(plan),
@@ -140,6 +142,18 @@ function maintenanceChecks({ view, changes }: CheckedPlan): readonly PlanCheck[]
       const message = `${name} is in maintenance: an operator may intend to bring it back`;
       return { name: 'maintenance', passed: false, message };
     });
+}
+
+/** Warns of a join beside owners that are down, because the operator may mean to replace them. */
+function keptDeadChecks(
+  { view: { metadata }, changes }: CheckedPlan,
+  { stateOf }: PlanInputs,
+): readonly PlanCheck[] {
+  const { plan: _, ...rest } = metadata;
+  const advice = replaceAdviceIn({ ...rest, staged: changes }, stateOf);
+  if (advice === undefined || forgottenIn(changes).size > 0) return [];
+  const text = `a join leaves ranges on nodes that are down (${namesText(advice.dead)})`;
+  return [warning(`${text}: for a replacement, see \`${advice.command}\``)];
 }
 
 /** Uptime after which a node's liveness view is trusted. */

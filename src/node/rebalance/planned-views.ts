@@ -7,6 +7,7 @@ import type { PlannedChangeView, TopologyView } from '../../core/rebalance/topol
 import type { NodeReport } from '../../core/views/node-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { assert } from '../../stdx/assert.js';
+import { replaceAdvice, type ReplaceAdvice } from '../../wording/replace-advice.js';
 import type { LivenessService } from '../services.js';
 import { driverOf } from './driver-choice.js';
 
@@ -93,4 +94,19 @@ export function withProgress(status: StatusView, progress: PlanProgress | undefi
     return { ...node, report: { ...report, planReport: { ...report.planReport, progress } } };
   });
   return { ...status, nodes, plan: { ...plan, progress } };
+}
+
+/** Suggests a replacement if nodes wait to join beside owners that are down, and no plan runs. */
+export function replaceAdviceIn(
+  state: ClusterMetadata,
+  stateOf: PlanWitness['stateOf'],
+): ReplaceAdvice | undefined {
+  if (state.staged === undefined || state.plan !== undefined) return undefined;
+  const nodes = state.members.map((member) => ({
+    membership: member.state,
+    liveness: stateOf(member.nodeId),
+    maintenance: state.maintenance?.includes(member.nodeId) === true,
+    ...member,
+  }));
+  return replaceAdvice(nodes, plannedViews(state, { stateOf, reportOf: () => undefined }).staged);
 }

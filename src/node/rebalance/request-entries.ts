@@ -17,8 +17,16 @@ import { aliasFor, holderOf, inPlaceStep, isInPlace } from '../../core/rebalance
 import { afterStaged } from '../../core/rebalance/later-changes.js';
 import { duringPlanOf, departingIn } from '../../core/rebalance/plan-entries.js';
 import { isUrgent, jobOf, type PlannedChange } from '../../core/rebalance/topology-plan.js';
-import type { DcChange, HostChange, TopologyChange } from '../../core/rebalance/topology-views.js';
+import { stagedConflict } from '../../core/rebalance/staged-refusal.js';
+import type {
+  DcChange,
+  HostChange,
+  HostReplacement,
+  Replacement,
+  TopologyChange,
+} from '../../core/rebalance/topology-views.js';
 import { RING_SIZE, SLOT_SIZE } from '../../core/ring/token.js';
+import { pairsOf } from './host-replacement.js';
 
 /** A topology change that is made through ordinary log entries. */
 export type LoggedChange = Exclude<TopologyChange, { action: 'recover' } | DcChange>;
@@ -32,6 +40,14 @@ export function entriesOf(
   change: LoggedChange,
   claimants: readonly NodeDescriptor[] = [],
 ): readonly MetadataChange[] {
+  if (change.action === 'replace-host') {
+    let after = state;
+    return pairsOf(state, change, claimants).flatMap((pair) => {
+      const entries = entriesOf(after, pair, claimants);
+      after = entries.reduce(tryOut, after);
+      return entries;
+    });
+  }
   if (change.action === 'replace')
     return change.isForgotten === true
       ? forgettingEntries(state, change, claimants)
@@ -69,8 +85,7 @@ export function namesIn(
 }
 
 type Departure = Extract<PlannedChange, { kind: 'leave' }>;
-type Replacement = Extract<TopologyChange, { action: 'replace' }>;
-type SingleChange = Exclude<LoggedChange, HostChange | Replacement>;
+type SingleChange = Exclude<LoggedChange, HostChange | Replacement | HostReplacement>;
 
 function nodeChangesOf(
   state: ClusterMetadata,
@@ -88,7 +103,8 @@ function nodeChangesOf(
  * a request can fail halfway, and repeating it must finish the work.
  */
 export function stagedFor(state: ClusterMetadata, change: TopologyChange): readonly Departure[] {
-  if (!('host' in change) || change.action === 'maintain' || change.action === 'serve') return [];
+  if (!('host' in change) || 'by' in change) return [];
+  if (change.action === 'maintain' || change.action === 'serve') return [];
   const ids = namesIn(state, change).map((node) => memberNamed(state, node).nodeId);
   const actionOf = ({ isDead, isForgotten = false }: Departure): string =>
     isForgotten ? 'forget' : isDead ? 'remove' : 'leave';
@@ -318,11 +334,9 @@ function takeOverEntry(
   // The replacement would get all of the dead node's vnodes, including any that the rebalance
   // assigns to another member.
   if (state.staged?.some(({ kind }) => kind === 'rebalance') === true)
-    throw new KvError(
-      'KV_PLAN_REFUSED',
-      `a staged rebalance may move vnodes of ${node}: discard it and replace ${node} first`,
-      { hints: ['kv cluster plan'] },
-    );
+    throw stagedConflict(state, `a staged rebalance may move vnodes of ${node}`, {
+      isInWay: ({ kind }) => kind === 'rebalance',
+    });
   return {
     kind: 'stage-join',
     member,

@@ -10,12 +10,15 @@ import { isLockName, restartOf } from '../../core/metadata/restart-lease.js';
 import { describePlanned } from '../../core/rebalance/describe-plan.js';
 import { ownerQuorums, type OwnerQuorum } from '../../core/rebalance/owner-quorums.js';
 import { rangesOfOwner } from '../../core/rebalance/owner-ranges.js';
+import { STAGED_HINTS, stagedText } from '../../core/rebalance/staged-refusal.js';
 import { isUrgent, jobOf, type PlannedChange } from '../../core/rebalance/topology-plan.js';
 import type { TopologyChange } from '../../core/rebalance/topology-views.js';
 import { each, type Steps } from '../../stdx/steps.js';
 import { namesText } from '../../stdx/wording.js';
 import { replicaFault } from '../../wording/replica-fault.js';
+import { pairsOf } from './host-replacement.js';
 import type { PlanInputs } from './plan-preview.js';
+import { replaceAdviceIn } from './planned-views.js';
 import { memberNamed, replacedMember, stagedFor } from './request-entries.js';
 
 /**
@@ -111,24 +114,35 @@ function faultsOf(
  * Refuses an immediate commit that would also start staged changes that the caller has not seen.
  * @throws KvError KV_PLAN_REFUSED
  */
-export function refuseOtherStaged(state: ClusterMetadata, change: TopologyChange): void {
+export function refuseOtherStaged(
+  state: ClusterMetadata,
+  change: TopologyChange,
+  inputs: Pick<PlanInputs, 'stateOf' | 'claimants'>,
+): void {
   if (change.action === 'commit') return;
+  const pairs =
+    change.action === 'replace-host' ? pairsOf(state, change, inputs.claimants ?? []) : [change];
   // A replacement overrides what is staged for its new node, and with `--forget` for its old one.
-  const isReplace = change.action === 'replace';
-  const by = isReplace ? memberNamed(state, change.by).nodeId : undefined;
-  const old = isReplace && change.isForgotten ? replacedMember(state, change).nodeId : undefined;
+  const overridden = pairs
+    .filter((one) => one.action === 'replace')
+    .flatMap((one) => [
+      memberNamed(state, one.by),
+      ...(one.isForgotten ? [replacedMember(state, one)] : []),
+    ])
+    .map(({ nodeId }) => nodeId);
   const own: readonly PlannedChange[] = stagedFor(state, change);
   const staged = (state.staged ?? [])
     .filter((one) => !own.includes(one))
-    .filter((one) => !('nodeId' in one) || (one.nodeId !== by && one.nodeId !== old))
+    .filter((one) => !('nodeId' in one) || !overridden.includes(one.nodeId))
     // An interruption leaves the other changes staged.
     .filter((one) => state.plan === undefined || isUrgent(one));
   if (staged.length === 0) return;
   const others = staged.length === 1 ? 'another change is' : `${staged.length} other changes are`;
+  const advice = change.action === 'replace' ? replaceAdviceIn(state, inputs.stateOf) : undefined;
   throw new KvError(
     'KV_PLAN_REFUSED',
-    `${others} staged: stage this one too and commit all of them, or discard them first`,
-    { hints: ['kv cluster plan', 'kv cluster commit'] },
+    `${others} staged (${stagedText(state, staged)}): add --stage and then start all in one plan with \`kv cluster commit\`, or first drop what is staged with \`kv cluster discard\``,
+    { hints: [...(advice === undefined ? [] : [advice.command]), '--stage', ...STAGED_HINTS] },
   );
 }
 

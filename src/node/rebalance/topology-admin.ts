@@ -116,7 +116,7 @@ interface ActionChecks {
 /** Actions that change membership or data placement. */
 const PLANS: ReadonlySet<TopologyChangeRequest['change']['action']> = new Set([
   ...(['leave', 'remove', 'forget', 'replace', 'replicate', 'rebalance', 'commit'] as const),
-  'set-racks',
+  ...(['set-racks', 'replace-host'] as const),
 ]);
 
 /** Beside clients, a plan's progress may be this old, because each view costs a report of every node. */
@@ -197,7 +197,7 @@ export class TopologyAdmin {
     const { request, inputs, readable, by } = context;
     const { change: wanted, commit } = logged;
     const before = this.#current().metadata;
-    if (commit) refuseOtherStaged(before, wanted);
+    if (commit) refuseOtherStaged(before, wanted, inputs);
     const checks = this.#checksFor(wanted, context);
     if (checks.first !== undefined) await checks.first();
     const tried = this.#entriesOf(before, logged)

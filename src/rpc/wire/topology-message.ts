@@ -146,7 +146,7 @@ export function changeRequestToMessage({
   return {
     ...{ ...NOTHING, ...rest, node, ...how },
     // An older node would ignore a field, but refuses an action that it does not know.
-    ...(change.action === 'replace' && change.isForgotten && { action: 'replace-and-forget' }),
+    ...('isForgotten' in change && change.isForgotten && { action: `${change.action}-and-forget` }),
     expected: [...(how.expected ?? [])],
     lose: 'lose' in change ? [...(change.lose ?? [])] : [],
     decisions: decisions && decisionsToMessage(decisions),
@@ -196,6 +196,10 @@ function changeOf(message: ChangeTopologyRequest): TopologyChange {
       return { action, node, by };
     case 'replace-and-forget':
       return { action: 'replace', node, by, isForgotten: true };
+    case 'replace-host':
+      return { action, host: message.host ?? '', by };
+    case 'replace-host-and-forget':
+      return { action: 'replace-host', host: message.host ?? '', by, isForgotten: true };
     case 'replicate':
       return { action, namespace, replication, home: message.home };
     case 'add-dc':
@@ -223,7 +227,7 @@ function changeOf(message: ChangeTopologyRequest): TopologyChange {
       return { action, plan };
     default:
       throw badUsage(
-        `unknown topology action ${JSON.stringify(action)}: use leave, remove, forget, replace, replace-and-forget, replicate, rebalance, set-racks, discard, commit, pause, resume, cancel, limit, heal, maintain, serve, recover, add-dc, retire-dc, abandon-dc`,
+        `unknown topology action ${JSON.stringify(action)}: use leave, remove, forget, replace, replace-and-forget, replace-host, replace-host-and-forget, replicate, rebalance, set-racks, discard, commit, pause, resume, cancel, limit, heal, maintain, serve, recover, add-dc, retire-dc, abandon-dc`,
         { reason: 'unknown-action' },
       );
   }

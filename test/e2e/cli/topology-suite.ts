@@ -100,7 +100,7 @@ export function topologySuite({ kv, json, add }: TopologySuiteParts): void {
       expect(result.code).toBe(7);
       expect(result.stderr).toContain('  add      --yes\n');
       expect(other.code).toBe(6);
-      expect(other.stderr).toMatch(/^Error: another change is staged: /);
+      expect(other.stderr).toMatch(/^Error: another change is staged \(n4 joins\): add --stage /);
       expect(status.stdout).toMatch(/\nn4 is staged to join\n[^]*try: kv node join n4\n/);
       expect(n4.process.stderr).toMatch(
         /^n4 is waiting to join kv: it owns no data until a plan adds it\ntry: kv node join n4 -e /,

@@ -26,6 +26,7 @@ const NOT_RUN: Readonly<Record<string, string>> = {
   'docs/operating/deployment.md#routers-with-systemd': 'test/deploy runs it',
   'docs/operating/deployment.md#several-nodes-on-one-machine': 'needs other machines',
   'docs/operating/deployment.md#rolling-restarts': 'needs other machines',
+  'docs/operating/dead-machine.md#a-machine-with-several-nodes': 'dead-machine.test.ts runs it',
   'docs/operating/dead-machine.md#remove-it': 'needs a fourth machine',
   'docs/reference/incidents.md#a-node-has-lost-its-volume': 'in-place.test.ts runs it',
   'docs/reference/incidents.md#most-voters-are-lost': 'needs dead nodes',

@@ -1933,12 +1933,12 @@ export interface ChangeTopologyRequest {
   /**
    * One of: leave, remove, forget, replace, replicate, rebalance, discard, commit, pause, resume,
    * cancel, limit, heal, maintain, serve, recover, add-dc, retire-dc, abandon-dc, set-racks,
-   * replace-and-forget.
+   * replace-and-forget, replace-host, replace-host-and-forget.
    */
   readonly action: string;
   /** Node name. For discard, empty means all staged changes. */
   readonly node: string;
-  /** Name of the node that replaces the dead one. */
+  /** Name of the node that replaces the dead one. For replace-host, that of the new machine. */
   readonly by: string;
   readonly namespace: string;
   readonly replication: { [key: string]: number };
@@ -1967,7 +1967,10 @@ export interface ChangeTopologyRequest {
   readonly home?:
     | string
     | undefined;
-  /** For leave, remove, forget, maintain and serve: all nodes of this machine, in place of `node`. */
+  /**
+   * For leave, remove, forget, maintain, serve and replace-host: all nodes of this machine, in place
+   * of `node`.
+   */
   readonly host?:
     | string
     | undefined;

@@ -127,5 +127,7 @@ it('a node cannot be replaced while a rebalance is staged, because a vnode could
   views.change({ kind: 'stage-join', member: nodeOf(5), tokens: [4096], replaces: undefined });
   const { code, message } = await refusal({ action: 'replace', node: 'n1', by: 'n5' });
   expect(code).toBe('KV_PLAN_REFUSED');
-  expect(message).toBe('a staged rebalance may move vnodes of n1: discard it and replace n1 first');
+  expect(message).toMatch(
+    /^a staged rebalance may move vnodes of n1 \(.*hands\): .*commit.*discard/,
+  );
 });
