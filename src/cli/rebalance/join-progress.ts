@@ -45,7 +45,7 @@ export function joinProgress(
     kind !== 'join' || !names.includes(node);
   if (!staged.some(isOther)) return undefined;
   throw refused(
-    `${waitingText(staged.filter(isOther))}, and all staged changes start together: include that, or discard it first`,
+    `${waitingText(staged.filter(isOther))}, and all staged changes start together: include that, as \`kv cluster commit\` does, or first drop it with \`kv cluster discard\``,
     all ?? 'kv cluster commit',
     'kv help cluster discard',
   );

@@ -58,9 +58,16 @@ export async function reportWaiting(
   if (refusal === undefined) return;
   const why = refusal === '' ? '' : `; no plan was started: ${refusal}`;
   const isNewDc = nodes.every((one) => one.dc !== dc || one.tokens.length === 0);
+  // A node that has just started has not yet declared any peer down, so go by who has not reported.
+  const silent = view.preview?.nodes.filter((one) => one.loadBytes === undefined) ?? [];
+  const seen = nodes.map((one) =>
+    one.liveness !== 'up' && silent.some(({ node: name }) => name === one.name)
+      ? { ...one, liveness: 'down' as const }
+      : one,
+  );
   const start = isNewDc
     ? `kv dc add ${dc} --dry-run`
-    : (replaceAdvice(nodes, view.staged)?.command ??
+    : (replaceAdvice(seen, view.staged)?.command ??
       joinCommand(view.staged) ??
       'kv cluster commit');
   print(

@@ -28,6 +28,7 @@ it('replaces a killed machine of two nodes as the guide says, after a start in t
   const machine = 'node replace --host m3 --with-host m5';
   const wrong = [await start('m5a', 'b', join), await start('m5b', 'b', join)];
   await expect.poll(() => kv('status'), { timeout: 60_000 }).toContain(`kv ${machine} --dry-run`);
+  expect(await wrong[1]?.process.line(/^try: /)).toContain(`kv ${machine} --dry-run`);
   for (const view of ['status', 'cluster plan']) expect(await kv(view)).not.toContain('node join');
   expect(await kv('node replace m3a --with m5a --confirm m3a', 6)).toMatch(
     /\(m5b joins\)[^]*--host m3 --with-host m5/,
