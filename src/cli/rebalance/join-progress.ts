@@ -16,7 +16,7 @@ export function joinProgress(
   { staged, plan }: TopologyView,
   { nodes }: DescribeView,
 ): TopologyView['repeats'] {
-  const all = replaceAdvice(nodes, staged)?.command ?? joinCommand(staged);
+  const all = joinCommand(staged);
   const present = nodes.filter(({ membership }) => membership !== 'removed');
   const named = present.filter(({ name }) => names.includes(name));
   const unknown = names.find((name) => !named.some((node) => node.name === name));
@@ -44,8 +44,10 @@ export function joinProgress(
   const isOther = ({ kind, node }: PlannedChangeView): boolean =>
     kind !== 'join' || !names.includes(node);
   if (!staged.some(isOther)) return undefined;
+  const replace = replaceAdvice(nodes, staged);
   throw refused(
     `${waitingText(staged.filter(isOther))}, and all staged changes start together: include that, as \`kv cluster commit\` does, or first drop it with \`kv cluster discard\``,
+    ...(replace === undefined ? [] : [replace.command]),
     all ?? 'kv cluster commit',
     'kv help cluster discard',
   );

@@ -148,8 +148,8 @@ describe('a dead node', () => {
     await cluster.lose('n2');
     const { staged } = await cluster.change('n3', { action: 'remove', node: 'n2' });
     expect(staged.map(({ text }) => text)).toEqual(['n2 is removed']);
-    expect(await cluster.refusal('n3', { action: 'remove', node: 'n2' })).toBe(
-      'n2 is already staged to leave or be replaced',
+    expect(await cluster.refusal('n3', { action: 'remove', node: 'n2' })).toContain(
+      'n2 is already staged to leave or be replaced (n2 is removed)',
     );
     const forgotten = await cluster.change('n3', { action: 'forget', node: 'n2' });
     expect(forgotten.staged.map(({ text }) => text)).toEqual(['n2 is forgotten']);
