@@ -35,7 +35,6 @@ import { editsFor, homeOf } from './dc-decisions.js';
 import { placedOf, warning } from './namespace-effects.js';
 import { deadCheck } from './plan-checks.js';
 import type { PlanInputs } from './plan-preview.js';
-import { textsOf } from './request-refusals.js';
 
 type RepeatStatus = NonNullable<TopologyView['repeats']>;
 type Removal = Exclude<DcChange, { action: 'add-dc' }>;
