@@ -95,6 +95,7 @@ export class LogStorage extends LogReads implements RecordStorage, LogUpkeep {
     this.#removals = new RangeRemovals({
       ...parts,
       write: (operations) => write({ moves: [], operations }),
+      isShort: () => this.#collector.room.freeBytes < 2 * parts.reserveBytes,
       onWork: () => this.#collector.look(),
     });
     const collector = (this.#collector = new Collector({

@@ -43,7 +43,7 @@ async function visitsOfIdleCollector(segments: number): Promise<number> {
   const nothing = (): undefined => undefined;
   const index = await disk.openStorage('index', STORE_OPTIONS);
   const removals = new RangeRemovals({
-    ...{ index, table, limits, carried: new CarriedKeys(), onWork: nothing },
+    ...{ index, table, limits, carried: new CarriedKeys(), onWork: nothing, isShort: () => false },
     log: { end: { segment: segments, position: 0, number: 0 }, sealEarly: async () => undefined },
     write: async () => undefined,
   });

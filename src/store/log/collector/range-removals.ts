@@ -30,6 +30,8 @@ interface RangeRemovalsParts {
   readonly limits: LogLimits;
   /** Resolves when the write is durable. */
   readonly write: (operations: readonly FrameOperation[]) => Promise<void>;
+  /** Whether the disk is so full that any garbage is worth collecting. */
+  readonly isShort: () => boolean;
   /** Called when there may be garbage to collect. */
   readonly onWork: () => void;
 }
@@ -176,7 +178,8 @@ export class RangeRemovals implements LogRemovals {
   }
 
   #isWorthCollecting(moreBytes = 0): boolean {
-    const minBytes = MIN_SEGMENTS * this.#parts.limits.segmentBytes.min;
+    const { limits, isShort } = this.#parts;
+    const minBytes = isShort() ? 0 : MIN_SEGMENTS * limits.segmentBytes.min;
     return this.garbage.isCollecting || this.garbage.bytes + moreBytes >= minBytes;
   }
 
