@@ -74,7 +74,8 @@ export class NamespaceAdmin {
         // with the plan.
         checkReplicasExist(createNamespace(state, change.namespace), change.namespace);
       const entry = entryOf(change, before);
-      if (entry.kind === 'create-namespace') checkOwnGrace(entry.namespace, state.settings, 0);
+      if (entry.kind === 'create-namespace' && entry.namespace.graceMs !== undefined)
+        checkOwnGrace(entry.namespace, state.settings, 0);
       if (entry.kind !== 'alter-namespace' || before === undefined) return entry;
       if (entry.graceMs === before.graceMs) return entry;
       const after = { ...before, graceMs: entry.graceMs, changesMs: entry.changesMs };
