@@ -12,7 +12,7 @@ export default class NamespaceAbandonRestore extends ClientCommand {
 
   static override readonly summary = 'give up the unfinished restore of a namespace';
 
-  static override readonly description = `The keys that were restored stay, and the others remain missing. The alert ends, and the namespace purges tombstones again. A restore that is running stops, as with \`kv job cancel\`.`;
+  static override readonly description = `The keys that were restored stay, and the others remain missing. The alert ends, and the namespace purges tombstones again, though expired values only after the grace period. A restore that is running stops, as with \`kv job cancel\`.`;
 
   static override readonly examples = ['<%= config.bin %> <%= command.id %> orders'];
 

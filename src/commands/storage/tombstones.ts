@@ -6,11 +6,11 @@ import { NODE_FLAG, queryStorage, storageFacts } from '../../cli/storage/storage
 export default class StorageTombstones extends ClientCommand {
   static override readonly summary = 'show tombstone counts and what delays their purge';
 
-  static override readonly description = `A delete leaves a tombstone. Nodes purge it after its grace period has passed and a repair with all owners of the range has confirmed that they have it.
+  static override readonly description = `A delete or an expiry leaves a tombstone. Nodes purge it once a repair with all owners of the range has confirmed that they have it: a delete after its grace period, and an expired value after the hint window.
 
 EXPIRED counts the tombstones that expired values left; the others are deletes. SPACE is what all of them take on disk. OLDEST is the oldest that a short search found.
 
-WATERMARK AGE is the age of the lowest purge watermark of any range: older tombstones have been purged. UNSET is the share of slots that have no watermark yet.`;
+WATERMARK AGE is the age of the lowest purge watermark of any range: no newer tombstone has been purged. UNSET is the share of slots that have no watermark yet.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',
