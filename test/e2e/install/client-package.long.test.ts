@@ -11,7 +11,12 @@ import { ROOT } from '../../support/processes/staged-process.js';
 
 /** The test of the manual runs the program with TLS, also with this package. */
 const PROGRAMS = examplesOf('docs/coding/client.md').filter(isTypedProgram);
-const NAMESPACES = { bank: 'serial', carts: 'siblings' } as const;
+/** The page's commands that create namespaces, as words after `kv`. */
+const CREATIONS = (
+  readFileSync(join(ROOT, 'docs/coding/client.md'), 'utf8').match(
+    /(?<=^kv )namespace create .*/gm,
+  ) ?? []
+).map((line) => line.split(' '));
 const ENTRIES = ['', '/grpc', '/system-env', '/errors'];
 
 /** Its folder is the project. It lies outside the checkout, so it finds none of kv's dependencies. */
@@ -43,12 +48,11 @@ async function outputOf(...args: readonly string[]): Promise<string> {
 async function createNamespaces(): Promise<void> {
   await using kv = await connect(address);
   const { namespaces } = await kv.namespaces();
-  for (const [name, mode] of Object.entries(NAMESPACES)) {
+  for (const words of CREATIONS) {
+    const [, , name = ''] = words;
     if (namespaces.some((one) => one.name === name))
       await kv.askAny((node, ms) => node.changeNamespace({ action: 'drop', name }, ms));
-    expect(
-      (await stage.command(['namespace', 'create', name, '--mode', mode, '-e', address])).code,
-    ).toBe(0);
+    expect((await stage.command([...words, '-e', address])).code).toBe(0);
   }
 }
 
