@@ -9,7 +9,7 @@ import { digestInputs, readStamp } from './build-stamp.mjs';
  * npm runs `prepare` after `npm install` and `npm ci` in a clone, when it installs kv from a git address, and when it
  * packs. Before it packs, npm runs `prepack` too, which calls this script with `--pack`.
  */
-const TOOLS = ['typescript-native', 'esbuild', '@types/node', '@types/react'];
+const TOOLS = ['typescript-native', 'typescript', 'esbuild', '@types/node', '@types/react'];
 
 process.chdir(fileURLToPath(new URL('..', import.meta.url)));
 
@@ -21,9 +21,10 @@ process.exitCode =
  * refuses the odd releases that a development tool leaves out.
  */
 function checkNode() {
-  const wanted = JSON.parse(readFileSync('package.json', 'utf8')).engines.node.replace('>=', '');
-  if (process.versions.node.localeCompare(wanted, 'en', { numeric: true }) >= 0) return 0;
-  console.error(`kv needs Node.js ${wanted} or later, but this is ${process.versions.node}`);
+  const wanted = JSON.parse(readFileSync('package.json', 'utf8')).engines.node;
+  const [oldest] = /[\d.]+/.exec(wanted);
+  if (process.versions.node.localeCompare(oldest, 'en', { numeric: true }) >= 0) return 0;
+  console.error(`kv needs Node.js ${wanted}, but this is ${process.versions.node}`);
   return 1;
 }
 
