@@ -38,6 +38,7 @@ export async function runLoad(cluster: SessionCluster, load: Load): Promise<Outc
   const quarter = Math.ceil(durationMs / SAMPLE_MS / 4);
   const costs = [costsOf(cluster.nodes)];
   let slowedSamples = 0;
+  let looking: Promise<void> | undefined;
   for (let number = 1; number <= 4 * quarter; number++) {
     const dueMs = (number * durationMs) / (4 * quarter);
     await sleep(Math.max(0, startMs + dueMs - performance.now()));
@@ -49,7 +50,11 @@ export async function runLoad(cluster: SessionCluster, load: Load): Promise<Outc
     samples.push(sample);
     const slowed = await cluster.nodes.metricSums('kv_backlog_slows_writers');
     if (slowed.some((one) => one > 0)) slowedSamples += 1;
-    await watch.look(performance.now()).catch((error: unknown) => calls.fail(error));
+    // A slow look must not delay the next sample.
+    looking ??= watch
+      .look(performance.now())
+      .catch((error: unknown) => current.fail(error))
+      .finally(() => (looking = undefined));
     const each = perKey(costs.slice(-2), calls);
     print(
       [
@@ -63,7 +68,7 @@ export async function runLoad(cluster: SessionCluster, load: Load): Promise<Outc
       ].join(', '),
     );
   }
-  await running;
+  await Promise.all([running, looking]);
   const all = sumOf(tallies);
   const half = sumOf(tallies.slice(2 * quarter));
   for (const { count, code, message } of all.failures.values())
