@@ -123,7 +123,7 @@ export class Sweeper {
       isRecent: ({ ms }: Stamp) => this.#parts.hlc.leadMs() === 0 && ms > this.#dueMs(),
       onDue: (held: RecordHead) => (longestMs = Math.max(longestMs, lifetimeMsOf(held))),
     };
-    let entries = entriesWhenBehind(0);
+    let entries = this.#pageEntries();
     this.#begin();
     while (!signal.aborted && this.#dueMs() >= 0) {
       const page = await this.#pace.work(signal, () =>
@@ -138,10 +138,18 @@ export class Sweeper {
       if (page.sizeBytes > 0) this.#parts.expiry?.observe(page.newestMs ?? 0);
       if (page.oldestMs !== undefined) this.#parts.recordLog?.noteSwept(page.oldestMs);
       this.#metrics.lag.set(this.#behindMs() / 1000);
-      entries = this.#pace.step(entriesWhenBehind(this.#behindMs()));
+      entries = this.#pageEntries();
       this.#cursor = page.next ?? this.#cursor;
       if (hasCaughtUp || page.isHeldUp) return;
     }
+  }
+
+  /** Each page costs a seek and a sync, so it is as large as the clients allow, and larger when far behind. */
+  #pageEntries(): number {
+    const behindMs = this.#behindMs();
+    if (behindMs <= STORE_LIMITS.sweepBehindMs) return this.#pace.step(PAGE_ENTRIES);
+    const minEntries = behindMs > STORE_LIMITS.sweepUrgentMs ? PAGE_ENTRIES : PAGE_ENTRIES / 4;
+    return Math.max(minEntries, this.#pace.step(PAGE_ENTRIES));
   }
 
   /**
@@ -178,12 +186,7 @@ export class Sweeper {
 }
 
 const START = expiryBound(0);
-
-/** Small pages delay other writes less. Large pages catch up faster when syncs are slow. */
-function entriesWhenBehind(behindMs: number): number {
-  if (behindMs > STORE_LIMITS.sweepUrgentMs) return 256;
-  return behindMs > STORE_LIMITS.sweepBehindMs ? 64 : 16;
-}
+const PAGE_ENTRIES = 256;
 
 interface SweepMetrics {
   readonly swept: Counter;

@@ -2,6 +2,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { STORE_LIMITS } from '../../../src/core/store-limits.js';
 import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { expiryKey } from '../../../src/store/indexes/index-keys.js';
+import { lowestBudget } from '../../support/cluster/fixed-budget.js';
 import { indexEntries, wantedEntries } from '../../support/store/index-contents.js';
 import { dataKeyOf, type StoreUnderTest } from '../../support/store/store-harness.js';
 import { MARGIN_MS, SweptStore, SWEPT_MS } from './sweeper-harness.js';
@@ -43,6 +44,16 @@ describe('an expired value', () => {
     await under.apply({ ms, expiresAtMs: ms - offsetMs - 3_000_000 });
     await store.advance(5_000);
     expect(store.swept()).toBe(0);
+  });
+
+  it('shares its sync with hundreds of others on an idle node', async () => {
+    const expiresAtMs = store.nowMs();
+    const keys = Array.from({ length: 512 }, (_, i) => `k${i}`);
+    await Promise.all(keys.map((key) => under.apply({ key, ms: 5, expiresAtMs })));
+    const before = under.store.sequence();
+    await store.advance(MARGIN_MS + 3_000);
+    expect(store.swept()).toBe(512);
+    expect(under.store.sequence() - before).toBeLessThan(16);
   });
 
   it('is read only once by the sweep', async () => {
@@ -180,18 +191,25 @@ describe('the sweeper', () => {
     expect(under.clock.monotonicMs() - fromMs).toBeLessThan(1.5 * workMs);
   });
 
-  it('takes larger steps once it is far behind', async () => {
+  it('takes larger steps beside clients once it is far behind', async () => {
+    store.background = lowestBudget(under.clock, () => true);
+    await store.crash();
+    let onScan = (): void => undefined;
+    const scan = under.store.scan.bind(under.store);
+    under.store.scan = (range) => (onScan(), scan(range));
     const largestStep = async (expiredMs: number): Promise<number> => {
       const keys = Array.from({ length: 300 }, (_, i) => `${expiredMs} ${i}`);
       const expiresAtMs = store.nowMs() - MARGIN_MS - expiredMs;
       await Promise.all(keys.map((key) => under.apply({ key, ms: 1, expiresAtMs })));
       const wanted = store.swept() + keys.length;
       let [before, largest] = [store.swept(), 0];
-      while (store.swept() < wanted) {
-        await store.advance(1);
+      // Two pages can pass in one millisecond, but each scan follows the page before it.
+      onScan = () => {
         largest = Math.max(largest, store.swept() - before);
         before = store.swept();
-      }
+      };
+      while (store.swept() < wanted) await store.advance(1);
+      onScan();
       return largest;
     };
     expect(await largestStep(1_000)).toBe(16);

@@ -2,6 +2,7 @@ import { LIMITS } from '../../../src/core/limits.js';
 import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
 import { STORE_LIMITS } from '../../../src/core/store-limits.js';
 import { TaskGroup } from '../../../src/env/task-group.js';
+import type { WorkScheduler } from '../../../src/pacing/work-scheduler.js';
 import { Sweeper } from '../../../src/store/expiry-sweeper.js';
 import { DurableHlc } from '../../../src/store/hlc-service.js';
 import { StoreUnderTest } from '../../support/store/store-harness.js';
@@ -20,6 +21,8 @@ export class SweptStore {
   /** The local clock's offset from its peers. */
   clockOffsetMs = 0;
   hasComparedClocks = true;
+  /** Set it before `crash` to sweep beside clients. */
+  background: WorkScheduler | undefined;
 
   private constructor(under: StoreUnderTest) {
     this.under = under;
@@ -45,7 +48,7 @@ export class SweptStore {
         this.hasComparedClocks ? clock.wallMs() - this.clockOffsetMs : undefined,
       hasPeers: () => true,
     });
-    const env = { clock, metrics, log: log.logger('sweeper') };
+    const env = { clock, metrics, background: this.background, log: log.logger('sweeper') };
     const isCompared = (): boolean => this.hlc.isCompared();
     const tasks = (this.tasks = new TaskGroup(clock));
     const { added } = store;
