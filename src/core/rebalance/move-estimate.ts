@@ -49,7 +49,7 @@ const STEPS_MS = 3_000;
  * A cleanup begins after `afterMs`. It rewrites the log if the node has lost `fromShare` of its load,
  * and then takes `perMove` of the time that moving the whole load would.
  */
-export const CLEANUP = { afterMs: 10_000, fromShare: 0.1, perMove: 0.8 };
+const CLEANUP = { afterMs: 10_000, fromShare: 0.1, perMove: 0.8 };
 
 /** Returns the amount of `bytes` of some data, of which `whole` is a sample. */
 export function amountOf(bytes: number, whole?: DataAmount): DataAmount {
