@@ -5,7 +5,6 @@ import { SteadyLoad } from '../../support/steady-load.js';
 import { putsCpuSeconds } from './fill.js';
 import {
   BESIDE,
-  Forecasts,
   meterOf,
   NAMESPACE,
   namespaceIdOf,
@@ -47,7 +46,7 @@ function freeing(life: Life, { toBytes, writingSeconds }: Goal): Promise<Figures
   return withColdLog(life, async () => {
     const load = life.isIdle ? undefined : new SteadyLoad(life.client, BESIDE.data, BESIDE);
     const beside = load?.nextPhase();
-    const { reached, ended, forecasts } = await follow(life, toBytes);
+    const { reached, ended } = await follow(life, toBytes);
     const atRest = load?.nextPhase();
     const meter = meterOf(life);
     await sleep(life.measureMs);
@@ -58,7 +57,6 @@ function freeing(life: Life, { toBytes, writingSeconds }: Goal): Promise<Figures
       seconds: round(ended.seconds),
       'seconds until the mark': round(reached.seconds),
       'CPU time ÷ that of the puts': round(workSeconds / writingSeconds),
-      'time left ÷ the truth': forecasts.sharesOfTruth(ended),
       'store MB': round(storeBytes(life) / 1e6),
       ...(beside && atRest && latenciesOf(beside, atRest)),
     };
@@ -76,17 +74,15 @@ function latenciesOf(beside: Tally, atRest: Tally): Figures {
 /** Waits until the store has shrunk to `toBytes`, and until the job has ended. */
 async function follow(life: Life, toBytes: number) {
   const meter = meterOf(life);
-  const forecasts = new Forecasts();
   const endpoint = defined(life.cluster.endpoints[0]);
   let reached: Used | undefined;
   await until(async () => {
     const { cleanups } = await life.client.askNode(endpoint, (node, ms) => node.storage(ms));
-    forecasts.add(meter(), cleanups?.rows[0]?.leftMs);
     if (storeBytes(life) <= toBytes) reached ??= meter();
     if (reached === undefined) return false;
     return cleanups === undefined ? await isSettled(life) : cleanups.rows.length === 0;
   });
-  return { reached: defined(reached), ended: meter(), forecasts };
+  return { reached: defined(reached), ended: meter() };
 }
 
 /** A release before 0.8.0 shows no job, so its work has ended when the store keeps its size. */
