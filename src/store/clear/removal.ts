@@ -13,6 +13,7 @@ import {
 
 /**
  * The phases in which a dropped namespace, or the ranges that a node gave away, leave its disk.
+ * `m` `x` and `m` `y` are keys of the store's own state (docs/internals/storage-format.md).
  *
  * **`waiting`**: the node knows of the records, but an earlier removal or a plan goes first.
  * - On disk: all records, and the garbage of an interrupted removal.
@@ -28,10 +29,12 @@ import {
  * - On disk: no record, and for a dropped namespace its mark, `m` `y`. What is left is garbage.
  * - Who waits: nobody, unless the disk is nearly full. Writers then wait for the collector.
  *
- * **A crash** loses only the phase and the announcement, which are not stored. The start replays the log
- * and starts the collector, which frees the existing garbage at once if the disk is full. The cleaners in
- * `src/node/cleanup/` then find the remaining records or `m` `x`, and begin a new removal: for a dropped
- * namespace at once, and for unowned ranges after 10 s. With no record left, it goes straight to `collecting`.
+ * **A crash** loses only the phase, and the collector's list of ranges to discard. After the start:
+ * 1. The node deletes its ballast if the disk is full, and replays the log.
+ * 2. The collector starts. On a full disk it frees the existing garbage, as far as no backup pins it.
+ * 3. Once the node is back in the cluster, the cleaners in `src/node/cleanup/` find the remaining records or
+ *    `m` `x`, and begin a new removal: for a dropped namespace at once, and for unowned ranges after 10 s.
+ *    With no record left, it goes straight to `collecting`.
  */
 export type RemovalPhase = 'waiting' | 'removing' | 'collecting';
 
