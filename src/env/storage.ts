@@ -232,6 +232,8 @@ export interface GarbageOutlook {
   readonly leftBytes: number;
   /** What it leaves to the usual collection, because a rewrite would cost too much. */
   readonly stayingBytes: number;
+  /** What comes free only when a backup lets go of it. */
+  readonly pinnedBytes: number;
 }
 
 /** The log's side of a `Removal`, which calls the first three methods in this order. */
@@ -255,7 +257,7 @@ export interface LogRoom {
   readonly borrowedBytes: number;
   /** The free space without which a compaction of the index may fail. */
   readonly indexBytes: number;
-  /** Whether upkeep has stopped until other files make room. */
+  /** Whether upkeep and the collector have stopped until other files make room. */
   readonly isExhausted: boolean;
 }
 

@@ -118,6 +118,8 @@ export interface SystemWrite {
   /** In monotonic time. */
   readonly deadlineMs?: number | undefined;
   readonly refuses?: Refusal | undefined;
+  /** A background write that waits for the collector's turn on a full disk, as the change of a record does. */
+  readonly waitsForTurn?: boolean | undefined;
 }
 
 /**

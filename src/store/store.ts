@@ -376,8 +376,8 @@ export class Store {
         sizeBytes,
         done,
       } as const;
-      if (priority === 'live') this.#writer.enqueue(pending, priority);
-      else this.#upkeep.pass(pending);
+      if (write.waitsForTurn === true) this.#upkeep.pass(pending);
+      else this.#writer.enqueue(pending, priority);
     }
   }
 

@@ -35,10 +35,11 @@ export class UpkeepGate {
     this.#parts = parts;
   }
 
-  /** Passes a background change to the writer, at once unless it is upkeep. */
+  /** Passes a background change to the writer, in upkeep's turn unless it heals a record. */
   pass(pending: PendingMutation): void {
     const { clock, writer } = this.#parts;
-    if (!isUpkeep(pending) || (this.#timer === undefined && this.#isOpen()))
+    const heals = pending.kind === 'swap' && !isUpkeep(pending);
+    if (heals || (this.#timer === undefined && this.#isOpen()))
       writer.enqueue(pending, 'background');
     else if (this.#waitingBytes >= STORE_LIMITS.writerBackgroundQueueBytes)
       pending.done({ kind: 'overloaded' });

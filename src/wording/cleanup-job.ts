@@ -7,6 +7,7 @@ import { namesText } from '../stdx/wording.js';
 export interface CleanupOutcome {
   readonly freedBytes: number;
   readonly stayingBytes: number;
+  readonly pinnedBytes: number;
   /** The names of the dropped namespaces. */
   readonly namespaces: readonly string[];
 }
@@ -94,7 +95,11 @@ function sourceText(kind: CleanupKind, { namespaces }: CleanupOutcome): string {
   return kind === 'cleanup' ? 'unowned ranges' : `dropped ${names || 'namespaces'}`;
 }
 
-function stayingText({ stayingBytes }: CleanupOutcome): string {
-  if (stayingBytes < STAYING_FROM_BYTES) return '';
-  return `; ${formatSize(stayingBytes)} stays as garbage until a later collection or kv compact`;
+function stayingText({ stayingBytes, pinnedBytes }: CleanupOutcome): string {
+  const stays = (bytes: number, why: string): string =>
+    bytes < STAYING_FROM_BYTES ? '' : `; ${formatSize(bytes)} stays ${why}`;
+  return (
+    stays(pinnedBytes, 'while a backup holds it') +
+    stays(stayingBytes, 'as garbage until a later collection or kv compact')
+  );
 }

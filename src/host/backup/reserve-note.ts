@@ -1,4 +1,4 @@
-import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorCode } from '../../stdx/as-error.js';
 import { volumeOf } from '../volume.js';
@@ -15,22 +15,26 @@ export async function noteReserve(folder: string, reserveBytes: number | undefin
   const path = reservePath(folder);
   if (reserveBytes === undefined) await rm(path, { force: true });
   else {
-    const { totalBytes } = await volumeOf(folder);
-    await writeFile(path, `${totalBytes} ${BigInt(Math.ceil(reserveBytes))}\n`, {
+    const { dev, totalBytes } = await diskOf(folder);
+    await writeFile(path, `${dev} ${totalBytes} ${BigInt(Math.ceil(reserveBytes))}\n`, {
       mode: PRIVATE_FILE,
     });
   }
 }
 
-/** Returns the reserve that a folder's node has noted. A note that was copied to a disk of another size does not count. */
+/**
+ * Returns the reserve that a folder's node has noted, unless the note was copied from another disk.
+ * A network mount has another device number, and the size of some file systems drifts, so either may match.
+ */
 export async function notedReserve(folder: string): Promise<number | undefined> {
   const note = await readFile(reservePath(folder), 'utf8').catch((error: unknown) => {
     if (NO_NOTE.includes(errorCode(error))) return '';
     throw error;
   });
-  const [, totalBytes, reserveBytes] = /^(\d+) (\d+)\n$/.exec(note) ?? [];
+  const [, dev, totalBytes, reserveBytes] = /^(\d+) (\d+) (\d+)\n$/.exec(note) ?? [];
   if (reserveBytes === undefined) return undefined;
-  const isSameDisk = Number(totalBytes) === (await volumeOf(folder)).totalBytes;
+  const disk = await diskOf(folder);
+  const isSameDisk = dev === disk.dev || Number(totalBytes) === disk.totalBytes;
   return isSameDisk ? Number(reserveBytes) : undefined;
 }
 
@@ -42,4 +46,11 @@ export async function largestReserve(dir: string): Promise<number | undefined> {
     if (bytes !== undefined) largest = Math.max(bytes, largest ?? 0);
   }
   return largest;
+}
+
+async function diskOf(
+  path: string,
+): Promise<{ readonly dev: string; readonly totalBytes: number }> {
+  const { dev } = await stat(path, { bigint: true });
+  return { dev: String(dev), totalBytes: (await volumeOf(path)).totalBytes };
 }

@@ -146,13 +146,17 @@ export class CleanupProgress {
 
   #workOf(group: RemovalGroup, started: Started): CleanupWork {
     const left = this.#left(group);
-    const { freedBytes, leftBytes, stayingBytes } = this.#log.outlook(group, left.bytes);
+    const { freedBytes, leftBytes, stayingBytes, pinnedBytes } = this.#log.outlook(
+      group,
+      left.bytes,
+    );
     return {
       group,
       leftRecords: Math.round(left.records),
       freedBytes,
       leftBytes: Math.round(leftBytes),
       stayingBytes: Math.round(stayingBytes),
+      pinnedBytes: Math.round(pinnedBytes),
       garbageBytes: Math.max(0, Math.round(leftBytes - left.bytes)),
       ...started,
     };

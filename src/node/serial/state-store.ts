@@ -11,6 +11,7 @@ import { transientBytes } from '../../stdx/transient-bytes.js';
 import {
   garbled,
   keyAfter,
+  writeSystemKeys,
   type DecidedRecord,
   type Raw,
   type ReadOutcome,
@@ -83,6 +84,18 @@ export class StateStore {
         else reject(error);
       });
     });
+  }
+
+  /**
+   * Waits for upkeep's turn on a full disk, and returns whether it has come. A sweep must not wait
+   * inside a partition's lane, where it would hold up clients.
+   */
+  async awaitTurn(): Promise<boolean> {
+    if (this.#store.engine.logUpkeep().admitsUpkeep()) return true;
+    const write = { operations: [], priority: 'background', waitsForTurn: true } as const;
+    const outcome = await writeSystemKeys(this.#store, write);
+    if (outcome.kind === 'failed') throw outcome.error;
+    return outcome.kind === 'written';
   }
 
   /** Like `write`, but calls `done` exactly once, possibly before it returns. */

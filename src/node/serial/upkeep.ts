@@ -12,6 +12,7 @@ import type { ContextParts } from '../services.js';
 import { RECEIPT_KEYS, ReceiptSweep, type ReceiptSweepParts } from './receipt-sweep.js';
 import type { SerialCoordinator } from './serial-coordinator.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
+import { STORE_LIMITS } from '../../core/store-limits.js';
 import type { KeyRange } from '../../env/storage.js';
 import { PACE } from '../../pacing/pace-limits.js';
 import { Pacer } from '../../pacing/pacer.js';
@@ -129,9 +130,15 @@ export class Upkeep {
       await step(page.entries);
       return page;
     };
-    do after = (await pacer.work(tasks.signal, sweepPage)).until;
-    while (after !== undefined && !tasks.isStopping());
-    return after === undefined;
+    while (!tasks.isStopping()) {
+      if (!(await state.awaitTurn())) {
+        await tasks.pause(STORE_LIMITS.purgeAgainMs);
+        continue;
+      }
+      after = (await pacer.work(tasks.signal, sweepPage)).until;
+      if (after === undefined) return true;
+    }
+    return false;
   }
 
   async #sweepHead({ key, value }: KeyValue): Promise<void> {

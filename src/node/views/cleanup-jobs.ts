@@ -116,6 +116,7 @@ function outcomeOf(work: readonly CleanupWork[]): CleanupOutcome {
   return {
     freedBytes: sumOf(work, 'freedBytes'),
     stayingBytes: sumOf(work, 'stayingBytes'),
+    pinnedBytes: sumOf(work, 'pinnedBytes'),
     namespaces: namesOf(work),
   };
 }

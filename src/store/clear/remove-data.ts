@@ -84,6 +84,7 @@ export async function removePaxosState(
     writeSystemKeys(store, {
       operations: [{ type: 'del', key }],
       priority: 'background',
+      waitsForTurn: true,
       deadlineMs: backgroundDeadline(parts),
       refuses: () => refuses?.(decodeStateKey(key)?.token ?? 0),
     });

@@ -122,7 +122,7 @@ export function tableBytes({ levels }: StorageFigures): number {
 }
 
 /** A key range compacted in one step, with its approximate size on disk. */
-interface CompactionPart extends Pick<KeyRange, 'gte' | 'lt'> {
+export interface CompactionPart extends Pick<KeyRange, 'gte' | 'lt'> {
   readonly sizeBytes: number;
 }
 

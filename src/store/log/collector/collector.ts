@@ -103,6 +103,8 @@ const UNMEASURED_SHARE = 1 / 16;
  */
 const FREE_SHARE = { smallValues: 1 / 2, largeValues: 3 / 4 };
 const SMALL_VALUES_INDEX = 0.1;
+/** If the moves take more all the same, they stop at this share of the free space, and a later turn does the rest. */
+const LEFT_BY_MOVES = 1 / 8;
 /** How often an idle collector looks for work, besides when garbage grows, and how soon it retries after an error. */
 const RETRY_MS = 10_000;
 /** How many steps the collector may be ahead of throttled writers, or behind them. */
@@ -174,7 +176,7 @@ export class Collector {
       freeBytes: this.#rounds.freeBytes,
       borrowedBytes: this.#pressure.space.borrowedBytes,
       indexBytes: this.#index.neededBytes,
-      isExhausted: this.#rounds.isExhausted,
+      isExhausted: this.#rounds.isExhausted && this.#sleeping !== undefined,
     };
   }
 
@@ -283,7 +285,7 @@ export class Collector {
 
   #nextWork({ fits, pinnedBelow }: Room): Work {
     const { table, removals, reserveBytes } = this.#parts;
-    if (this.#index.isUrgent) return { kind: 'compact-index' };
+    if (this.#index.takesTurn()) return { kind: 'compact-index' };
     const isEligible: SegmentTest = (segment) => fits(segment) && !this.#pressure.isStuck(segment);
     const chosen = this.#choose(isEligible);
     if (chosen !== undefined) return this.#workOn(chosen);
@@ -292,8 +294,8 @@ export class Collector {
     const removed = removals.nextVictim(isEligible);
     if (removed !== undefined) return { kind: 'collect', victim: removed, isCleaning: true };
     // A removal in key order frees a little of every segment. Its discards empty one at a time.
-    const { isSpent, isExhausted, freeBytes } = this.#rounds;
-    const doomed = isSpent && !isExhausted ? removals.nextDoomed(pinnedBelow) : undefined;
+    const { isSpent, mayDiscard, freeBytes } = this.#rounds;
+    const doomed = isSpent && mayDiscard ? removals.nextDoomed(pinnedBelow) : undefined;
     if (doomed !== undefined) return { kind: 'discard', victim: doomed };
     if (this.#index.isWorthwhile) return { kind: 'compact-index' };
     // The entries that upkeep has written can be dropped only when no older segment is left.
@@ -304,7 +306,7 @@ export class Collector {
 
   /** A victim first loses the records that a removal has yet to reach, so that none is copied. */
   #workOn(victim: Segment): Work {
-    const discards = this.#parts.removals.holdsDoomed(victim) && !this.#rounds.isExhausted;
+    const discards = this.#parts.removals.holdsDoomed(victim) && this.#rounds.mayDiscard;
     return { kind: discards ? 'discard' : 'collect', victim };
   }
 
@@ -314,7 +316,7 @@ export class Collector {
     if (work.kind === 'collect') await this.#collect(work.victim);
     else if (work.kind === 'discard') await this.#discard(work.victim);
     else if (work.kind === 'convert') await this.#convert(work.request, fits);
-    else if (work.kind === 'compact-index') this.#rounds.repay(await this.#index.compactPart());
+    else if (work.kind === 'compact-index') await this.#compactIndex();
     else await this.#sleep();
   }
 
@@ -404,8 +406,16 @@ export class Collector {
   async #discard(victim: Segment): Promise<void> {
     const rounds = this.#rounds;
     const minBytes = rounds.freeBytes / 2;
-    const hasRoom = (): boolean => rounds.freeBytes >= minBytes && !rounds.isExhausted;
+    const hasRoom = (): boolean => rounds.freeBytes >= minBytes && rounds.mayDiscard;
     await this.#write(this.#parts.removals.discard(this.#scanOf(victim), hasRoom), 0);
+    // Where the records are this rare, the scan finds them sooner.
+    if (victim.liveBytes > (1 - MIN_GAIN) * victim.bytes) rounds.begin();
+  }
+
+  async #compactIndex(): Promise<void> {
+    const start = this.#pacer.begin();
+    this.#rounds.repay(await this.#index.compactPart());
+    await this.#pacer.rest({ sizeBytes: 0, start, usesDisk: true }, this.#tasks.signal);
   }
 
   /** Collects a segment, however live it is, if that changes the form of a value. */
@@ -432,7 +442,7 @@ export class Collector {
 
   /**
    * Moves records only when the index and the live count agree, and deletes the segment only when
-   * that count is zero. Returns undefined if the collector stops.
+   * that count is zero. Returns undefined if it has ended early.
    */
   async #collect(victim: Segment): Promise<Evacuated | undefined> {
     const { checkpointed, checkpoint } = this.#parts;
@@ -499,8 +509,8 @@ export class Collector {
   }
 
   /**
-   * Writes the steps of a pass, and returns its result unless the collector stops. It reads ahead,
-   * because waiting for each sync would not keep up with client writes.
+   * Writes the steps of a pass, and returns its result unless the collector stops or runs out of room.
+   * It reads ahead, because waiting for each sync would not keep up with client writes.
    */
   async #write<Result>(pass: Pass<Result>, creditPerByte: number): Promise<Result | undefined> {
     const { env, write } = this.#parts;
@@ -515,9 +525,11 @@ export class Collector {
     const steps = async function* (): Pass<void> {
       result = yield* pass;
     };
+    const minFreeBytes = LEFT_BY_MOVES * this.#rounds.freeBytes;
     let start = this.#pacer.begin();
     for await (const { moves, operations, movedBytes, scannedBytes } of steps()) {
       if (this.#tasks.isStopping()) break;
+      if (moves.length > 0 && this.#rounds.freeBytes < minFreeBytes) break;
       if (moves.length + operations.length > 0)
         writing.push(write({ moves, operations }).then(() => undefined, asError));
       this.#figures.movedBytes += movedBytes;

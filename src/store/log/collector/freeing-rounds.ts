@@ -7,8 +7,11 @@ const LIMITED_BELOW = 1.5;
 const ROUND_SHARE = 1 / 4;
 /** A byte of a batch goes to the log and to the index. */
 const DISK_BYTES = 2;
-/** The shares of the working room that upkeep leaves free, usually and while a backup pins the garbage. */
-const LEFT_SHARE = { usual: 1 / 16, pinned: 3 / 4 };
+/**
+ * The shares of the working room that upkeep leaves free. While a backup pins segments, upkeep may
+ * free nothing, so it leaves the collector the room to begin when the backup is gone.
+ */
+const LEFT_SHARE = { usual: 1 / 16, pinned: 1 / 2 };
 
 interface FreeingRoundsParts {
   readonly table: Pick<SegmentTable, 'totals'>;
@@ -48,21 +51,26 @@ export class FreeingRounds {
     return this.#takenBytes > ROUND_SHARE * freeBytes || this.isExhausted;
   }
 
-  /**
-   * Whether more upkeep could fail the store, or could free nothing. Only other files, deletes or a
-   * backup's links take that much of the reserve.
-   */
+  /** Whether even a new round would have no room. Only other files, deletes or a backup's links lead here. */
   get isExhausted(): boolean {
+    return this.#lacks(this.#measured.isPinned ? LEFT_SHARE.pinned : LEFT_SHARE.usual);
+  }
+
+  /** Whether the collector may remove records ahead of their turn. It takes no segment that a backup pins. */
+  get mayDiscard(): boolean {
+    return !this.#lacks(LEFT_SHARE.usual);
+  }
+
+  #lacks(share: number): boolean {
     const { table, reserveBytes } = this.#parts;
-    const { indexBytes, isPinned } = this.#measured;
-    const share = isPinned ? LEFT_SHARE.pinned : LEFT_SHARE.usual;
     const leftBytes = share * workingBytesOf(reserveBytes, table.totals.bytes);
-    return reserveBytes > 0 && this.freeBytes < Math.max(leftBytes, indexBytes);
+    return reserveBytes > 0 && this.freeBytes < Math.max(leftBytes, this.#measured.indexBytes);
   }
 
   /** `indexBytes` is the room that a compaction of the index needs. */
   measured(room: { freeBytes: number; indexBytes: number; isPinned: boolean }): void {
     this.#measured = { atWritten: this.#parts.writtenBytes(), ...room };
+    if (room.freeBytes >= LIMITED_BELOW * this.#parts.reserveBytes) this.#takenBytes = 0;
   }
 
   /** Counts the bytes that upkeep has put into a batch. */
@@ -74,7 +82,7 @@ export class FreeingRounds {
     this.#takenBytes = Math.max(0, this.#takenBytes - Math.max(0, bytes));
   }
 
-  /** Call it when the collector has nothing to do. */
+  /** Call it when the collector has nothing to gain. */
   begin(): void {
     if (this.isSpent) this.#takenBytes = 0;
   }

@@ -10,7 +10,10 @@ import type { RemovedGarbage } from './removed-garbage.js';
 export interface GarbagePressureParts {
   readonly keyFiles: KeyFiles;
   readonly holds: Pick<SegmentHolds, 'pinnedBelow'>;
-  readonly removals: { readonly garbage: Pick<RemovedGarbage, 'bytes'> };
+  readonly removals: {
+    readonly isUnderWay: boolean;
+    readonly garbage: Pick<RemovedGarbage, 'bytes' | 'pinnedBelow'>;
+  };
   readonly table: SegmentTable;
   readonly log: Pick<RecordLog, 'fitInto'>;
   readonly limits: LogLimits;
@@ -96,7 +99,7 @@ export class GarbagePressure {
     freeBytes: number,
     nowMs: number,
   ): Promise<{ readonly below: number; readonly roomBytes: number }> {
-    const { holds, table, log, limits } = this.#parts;
+    const { holds, table, log, limits, removals } = this.#parts;
     this.allowance.update(nowMs, freeBytes);
     this.space.measured(freeBytes);
     const { roomBytes } = this.space;
@@ -106,7 +109,10 @@ export class GarbagePressure {
     // and stops when space is short.
     const isShort = this.space.pressure(this.#pressingBytes() + this.#pinnedBytes) > 0;
     const isNearReserve = isShort || roomBytes * PINNED_SHARE < limits.segmentBytes.max;
-    const below = isNearReserve ? await holds.pinnedBelow(table.all()) : 0;
+    const hasCleanup = removals.isUnderWay || removals.garbage.bytes > 0;
+    const pinnedBelow = isNearReserve || hasCleanup ? await holds.pinnedBelow(table.all()) : 0;
+    removals.garbage.pinnedBelow = pinnedBelow;
+    const below = isNearReserve ? pinnedBelow : 0;
     const pinned = isShort && below > 0 ? table.all().filter(({ number }) => number < below) : [];
     this.#pinnedBytes = garbageOf(pinned.filter((segment) => !this.isStuck(segment)));
     return { below, roomBytes: isShort ? 0 : roomBytes * PINNED_SHARE };

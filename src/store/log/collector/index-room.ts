@@ -1,10 +1,12 @@
-import type { Disk, KeyBounds, Storage } from '../../../env/storage.js';
-import { planCompaction, tableBytes } from '../../upkeep/compaction.js';
+import type { Disk, Storage } from '../../../env/storage.js';
+import { planCompaction, tableBytes, type CompactionPart } from '../../upkeep/compaction.js';
 
 /** A compaction keeps a table and those that it overlaps until it has replaced them. */
 const COMPACTED_TABLES = 12;
 /** The shares of the free space at which new entries make a compaction worthwhile, and urgent. */
 const NEW_SHARE = { worthwhile: 1 / 32, urgent: 1 / 4 };
+/** A part that frees less than this share of its size lets the log's work go first. */
+const MIN_GAIN = 1 / 16;
 /** The index is compacted until this many reserves are free, which is when writes resume. */
 const ENOUGH_RESERVES = 1.25;
 
@@ -28,8 +30,9 @@ export class IndexRoom {
   #tableBytes = 0;
   /** The bytes indexed when the disk became full, or when the last compaction began. */
   #since = { indexedBytes: 0, isCompacted: false };
+  #yields = false;
   /** The running compaction. */
-  #run: { readonly parts: KeyBounds[]; readonly indexedBytes: number } | undefined;
+  #run: { readonly parts: CompactionPart[]; readonly indexedBytes: number } | undefined;
 
   constructor(parts: IndexRoomParts) {
     this.#parts = parts;
@@ -46,9 +49,14 @@ export class IndexRoom {
     return Math.min(this.#tableBytes, COMPACTED_TABLES * maxFileBytes, reserveBytes / 2);
   }
 
-  /** Whether the new entries could fill the disk, so that a compaction goes before all other work. */
-  get isUrgent(): boolean {
-    return this.#freeBytes < this.#parts.reserveBytes && this.#hasNew(NEW_SHARE.urgent);
+  /**
+   * Whether the next part goes before all other work, because the new entries could fill the disk.
+   * After a part that has freed little, it says no once, so that a large index starves nothing.
+   */
+  takesTurn(): boolean {
+    const yields = this.#yields;
+    this.#yields = false;
+    return !yields && this.#freeBytes < this.#parts.reserveBytes && this.#hasNew(NEW_SHARE.urgent);
   }
 
   get isWorthwhile(): boolean {
@@ -83,7 +91,9 @@ export class IndexRoom {
       this.#since = { indexedBytes: run.indexedBytes, isCompacted: true };
       this.#run = undefined;
     }
-    return ((await disk.freeBytes()) ?? freeBytes) - freeBytes;
+    const gainedBytes = ((await disk.freeBytes()) ?? freeBytes) - freeBytes;
+    this.#yields = gainedBytes < MIN_GAIN * (part?.sizeBytes ?? 0);
+    return gainedBytes;
   }
 
   #hasNew(share: number): boolean {

@@ -79,6 +79,7 @@ export class RangeRemovals implements LogRemovals {
     const announcement = { ranges: new KeyRanges(ranges), discard };
     this.#announced.set(namespace, announcement);
     this.#doomed = { last: this.#parts.log.end.segment, discarded: new Set() };
+    this.#parts.onWork();
     return () => {
       if (this.#announced.get(namespace) === announcement) this.#announced.delete(namespace);
       this.#parts.onWork();

@@ -20,6 +20,8 @@ interface Group {
   /** The part of `bySegment` that the entries of the removals take. */
   readonly entries: Map<number, number>;
   freedBytes: number;
+  /** Collected, but still on disk for a backup. */
+  pinnedBytes: number;
   isCollecting: boolean;
 }
 
@@ -29,6 +31,10 @@ interface Group {
  * only each group's total.
  */
 export class RemovedGarbage {
+  /** A backup keeps the files of the segments below this number. */
+  pinnedBelow = 0;
+  /** The garbage of all groups. */
+  readonly #bySegment = new Map<number, number>();
   readonly #table: SegmentTable;
   readonly #groups = new Map<RemovalGroup, Group>();
   readonly #ended = new Map<RemovalGroup, GarbageOutlook>();
@@ -80,21 +86,26 @@ export class RemovedGarbage {
     const group = this.#groups.get(id);
     const ended = group === undefined && unremovedBytes === 0 ? this.#ended.get(id) : undefined;
     if (ended !== undefined) return ended;
-    const { bySegment = NONE, entries = NONE, bytes = 0, freedBytes = 0 } = group ?? {};
+    const { bySegment = NONE, entries = NONE, bytes = 0 } = group ?? {};
     const recordBytes = [...entries.values()].reduce((left, one) => left - one, bytes);
-    const { totals } = this.#table;
+    let { pinnedBytes = 0 } = group ?? {};
     let leftBytes = 0;
-    for (const segment of this.#table.all()) {
-      const own = bySegment.get(segment.number) ?? 0;
-      const share =
-        recordBytes > 0
-          ? (own - (entries.get(segment.number) ?? 0)) / recordBytes
-          : segment.liveBytes / Math.max(1, totals.liveBytes);
+    let stayingBytes = 0;
+    for (const [number, own] of bySegment) {
+      const share = recordBytes > 0 ? (own - (entries.get(number) ?? 0)) / recordBytes : 0;
       const moreBytes = share * unremovedBytes;
-      if (this.#bytesIn(segment) + moreBytes >= segment.bytes * MIN_SHARE)
-        leftBytes += own + moreBytes;
+      const segment = this.#table.get(number);
+      if (segment === undefined) continue;
+      if (number < this.pinnedBelow) pinnedBytes += own + moreBytes;
+      else if (this.#bytesIn(segment) + moreBytes < segment.bytes * MIN_SHARE)
+        stayingBytes += own + moreBytes;
+      else leftBytes += own + moreBytes;
     }
-    return { freedBytes, leftBytes, stayingBytes: Math.max(0, bytes + unremovedBytes - leftBytes) };
+    const unplacedBytes = recordBytes > 0 ? 0 : unremovedBytes;
+    if (this.#bytes + unplacedBytes < this.#table.totals.bytes * MIN_SHARE)
+      stayingBytes += unplacedBytes;
+    else leftBytes += unplacedBytes;
+    return { freedBytes: group?.freedBytes ?? 0, leftBytes, stayingBytes, pinnedBytes };
   }
 
   /** Counts the entry that a removal has added to a segment. */
@@ -108,6 +119,7 @@ export class RemovedGarbage {
     if (bytes <= 0) return;
     const group = this.#groupOf(id);
     group.bySegment.set(segment, (group.bySegment.get(segment) ?? 0) + bytes);
+    this.#bySegment.set(segment, (this.#bySegment.get(segment) ?? 0) + bytes);
     group.bytes += bytes;
     this.#bytes += bytes;
     this.#unsaved.add(id);
@@ -123,10 +135,18 @@ export class RemovedGarbage {
   forget(id: RemovalGroup): void {
     const group = this.#groups.get(id);
     if (group === undefined) return;
+    const { freedBytes, leftBytes, stayingBytes, pinnedBytes } = this.outlook(id, 0);
+    for (const [segment, bytes] of group.bySegment)
+      this.#bySegment.set(segment, (this.#bySegment.get(segment) ?? 0) - bytes);
     this.#bytes -= group.bytes;
     this.#groups.delete(id);
     this.#unsaved.add(id);
-    this.#ended.set(id, { freedBytes: group.freedBytes, leftBytes: 0, stayingBytes: group.bytes });
+    this.#ended.set(id, {
+      freedBytes,
+      pinnedBytes,
+      leftBytes: 0,
+      stayingBytes: stayingBytes + leftBytes,
+    });
     const [oldest] = this.#ended.keys();
     if (oldest !== undefined && this.#ended.size > ENDED_KEPT) this.#ended.delete(oldest);
   }
@@ -153,13 +173,14 @@ export class RemovedGarbage {
 
   /** Call it when a segment has been dropped. */
   collected(segment: number): void {
+    this.#bySegment.delete(segment);
     for (const [id, group] of this.#groups) {
       const bytes = group.bySegment.get(segment);
       if (bytes === undefined) continue;
       group.bySegment.delete(segment);
       group.entries.delete(segment);
       group.bytes -= bytes;
-      group.freedBytes += bytes;
+      group[segment < this.pinnedBelow ? 'pinnedBytes' : 'freedBytes'] += bytes;
       this.#bytes -= bytes;
       this.#unsaved.add(id);
     }
@@ -185,6 +206,7 @@ export class RemovedGarbage {
         entries: new Map(),
         bytes: 0,
         freedBytes: 0,
+        pinnedBytes: 0,
         isCollecting: false,
       };
       this.#groups.set(id, group);
@@ -198,8 +220,6 @@ export class RemovedGarbage {
   }
 
   #bytesIn({ number }: Segment): number {
-    let bytes = 0;
-    for (const { bySegment } of this.#groups.values()) bytes += bySegment.get(number) ?? 0;
-    return bytes;
+    return this.#bySegment.get(number) ?? 0;
   }
 }

@@ -5,7 +5,7 @@ import { CleanupJobs } from '../../../../src/node/views/cleanup-jobs.js';
 const MIB = 1024 * 1024;
 const BEGUN: CleanupWork = {
   ...{ group: 7, name: 'logs', phase: 'removing', removedRecords: 0, leftRecords: 1_000 },
-  ...{ freedBytes: 0, leftBytes: 40 * MIB, stayingBytes: 0, garbageBytes: 0 },
+  ...{ freedBytes: 0, leftBytes: 40 * MIB, stayingBytes: 0, pinnedBytes: 0, garbageBytes: 0 },
 };
 
 let state: { seconds: number; work: CleanupWork[]; ended: CleanupWork[]; lacksRoom: boolean };

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { SLOT_SIZE } from '../../../../src/core/ring/token.js';
-import { SHARD_FOLDER } from '../../../../src/store/format.js';
+import { LOG_FOLDER, SHARD_FOLDER } from '../../../../src/store/format.js';
 import {
   DROPPED_MARKS,
   droppedMarkKey,
@@ -81,6 +81,17 @@ describe('a dropped namespace', () => {
     expect(under.entries(2).filter((entry) => !before.includes(entry))).toEqual([]);
     await under.settle(remove());
     expect([under.count(1), under.count(2)]).toEqual([RECORDS, 0]);
+  });
+
+  it('counts no space as freed that a backup has linked', async () => {
+    await under.fill([1, 2], RECORDS);
+    const files = under.disk.logFiles(LOG_FOLDER);
+    for (const { name } of files.list()) files.linked.add(name);
+    await under.drop(2);
+    await under.collected();
+    const { freedBytes, pinnedBytes } = under.removals.outlook(2, 0);
+    expect(pinnedBytes).toBeGreaterThan(RECORDS * 600);
+    expect(freedBytes).toBeLessThan(pinnedBytes / 10);
   });
 
   it('keeps no state once the older segments are gone', async () => {

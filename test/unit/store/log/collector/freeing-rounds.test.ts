@@ -38,9 +38,22 @@ it('a round on a full disk takes at most a quarter of the free space, and goes o
 it.each([
   { leftMib: 32, room: {} },
   { leftMib: 48, room: { indexMib: 48 } },
-  { leftMib: 384, room: { isPinned: true } },
+  { leftMib: 256, room: { isPinned: true } },
 ])('an idle collector lets upkeep go on, until $leftMib MiB are left', ({ leftMib, room }) => {
   const { rounds, spendMib } = roundsWith({ freeMib: 500, ...room });
   while (spendMib() > 0) rounds.begin();
   expect([rounds.isExhausted, rounds.freeBytes / MIB]).toEqual([true, leftMib - 1]);
+});
+
+it('the collector may still discard where a backup has stopped the rounds', () => {
+  const { rounds } = roundsWith({ freeMib: 100, isPinned: true });
+  expect([rounds.isExhausted, rounds.mayDiscard]).toEqual([true, true]);
+});
+
+it('what upkeep took on a roomy disk does not count against its first round', () => {
+  const { rounds } = roundsWith({ freeMib: 10_000 });
+  rounds.take(5_000 * MIB);
+  for (const freeMib of [800, 700])
+    rounds.measured({ freeBytes: freeMib * MIB, indexBytes: 0, isPinned: false });
+  expect(rounds.isSpent).toBe(false);
 });
