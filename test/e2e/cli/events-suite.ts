@@ -34,7 +34,7 @@ export function eventsSuite({ kv, env }: EventsSuiteParts): void {
         kind: 'metadata',
         severity: 'info',
         node: expect.stringMatching(/^n\d$/) as string,
-        message: expect.stringMatching(/^epoch \d+: namespace followed is created$/) as string,
+        message: expect.stringMatching(/^epoch \d+: namespace followed is created \(by /) as string,
       });
     });
 
