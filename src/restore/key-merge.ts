@@ -111,9 +111,10 @@ export class KeyMerge {
     for (const [at, event] of this.#held.entries()) {
       if (event?.kind !== 'stored') continue;
       const head = headOfEvent(event);
-      const isPurged =
-        !this.#anyConfirmed(head.version, (owner) => owner === at) &&
-        this.#anyConfirmed(head.version, (owner) => this.#held[owner] === undefined);
+      const isPurged = this.#anyConfirmed(
+        head.version,
+        (owner) => this.#held[owner] === undefined && this.#hasPurgedFurther(owner, at),
+      );
       if (!isPurged) winner = newerOf(winner, { event, head });
     }
     return winner;
@@ -131,6 +132,12 @@ export class KeyMerge {
       !this.#anyConfirmed(dot, (owner) => covers(sets[owner]!.clock, dot)) &&
       this.#anyConfirmed(dot, (owner) => this.#held[owner]?.kind !== 'corrupt');
     return { clock, receipts, values: values.filter(({ dot }) => !isPurged(dot)) };
+  }
+
+  /** A part that was sealed before another's last purge may lack the tombstone too. */
+  #hasPurgedFurther(owner: number, than: number): boolean {
+    const { owners } = this.#parts;
+    return owners[owner]!.watermarkMs > owners[than]!.watermarkMs;
   }
 
   /**

@@ -96,6 +96,38 @@ describe('a deleted key whose tombstone was purged', () => {
   });
 });
 
+it.each([0, 90_000])(
+  'a value of %i ms that a purged expiry has ended does not return from a part that was sealed early',
+  async (ageMs) => {
+    const cluster = await loggedCluster(3);
+    const { settings } = cluster.at('n1').node.admin;
+    const unchanged = { values: {}, dryRun: false };
+    await cluster.run(settings.call({ ...unchanged, values: { 'hint-window': '10s' } }, 5_000));
+    await cluster.run(settings.call({ ...unchanged, finishesUpgrade: true }, 5_000));
+    await cluster.scheduler.advance(60_000);
+    const backups = new BackupDir(cluster);
+    const put = (key: string, ttlMs?: number) =>
+      cluster.execute('n1', {
+        kind: 'put',
+        key,
+        value: 'old',
+        level: 'all',
+        ...(ttlMs && { ttlMs }),
+      });
+    for (const key of ['gone', 'kept']) await put(key);
+    // With this, the early part's watermark comes to cover the old value.
+    await put('{gone}first', 1_000);
+    await cluster.scheduler.advance(ageMs);
+    backups.sealEarly('n2');
+    await put('gone', 1_000);
+    await cluster.until(
+      () => ['n1', 'n3'].every((name) => cluster.keysOn(name).join() === 'kept'),
+      120_000,
+    );
+    expect(await restoredBothWays(backups)).toEqual({ 'default/kept': 'old' });
+  },
+);
+
 describe('a write that only a hint holds', () => {
   it('is restored, even if the hint is delivered between two seals', async () => {
     const cluster = await loggedCluster(3);
