@@ -186,7 +186,6 @@ export const PACE = {
   expiry: {
     work: 'expiry',
     bytesPerSecond: 16 * MIB,
-    stepDivisor: 16,
     backlog: 'expiry',
     aged: { urgency: 0.25, afterMs: 10_000 },
   },

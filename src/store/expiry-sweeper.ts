@@ -146,10 +146,8 @@ export class Sweeper {
 
   /** Each page costs a seek and a sync, so it is as large as the clients allow, and larger when far behind. */
   #pageEntries(): number {
-    const behindMs = this.#behindMs();
-    if (behindMs <= STORE_LIMITS.sweepBehindMs) return this.#pace.step(PAGE_ENTRIES);
-    const minEntries = behindMs > STORE_LIMITS.sweepUrgentMs ? PAGE_ENTRIES : PAGE_ENTRIES / 4;
-    return Math.max(minEntries, this.#pace.step(PAGE_ENTRIES));
+    const allowed = Math.min(PAGE_ENTRIES.max, PAGE_ENTRIES.perTurn * this.#pace.turnsIn());
+    return this.#pace.step(Math.max(allowed, entriesWhenBehind(this.#behindMs())));
   }
 
   /**
@@ -186,7 +184,12 @@ export class Sweeper {
 }
 
 const START = expiryBound(0);
-const PAGE_ENTRIES = 256;
+const PAGE_ENTRIES = { perTurn: 16, max: 256 };
+
+function entriesWhenBehind(behindMs: number): number {
+  if (behindMs > STORE_LIMITS.sweepUrgentMs) return PAGE_ENTRIES.max;
+  return behindMs > STORE_LIMITS.sweepBehindMs ? PAGE_ENTRIES.max / 4 : PAGE_ENTRIES.perTurn;
+}
 
 interface SweepMetrics {
   readonly swept: Counter;
