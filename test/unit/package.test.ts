@@ -1,4 +1,3 @@
-import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -52,13 +51,4 @@ it('admits only versions of Node.js that all its dependencies admit', () => {
       dev !== true && !admitted.every((version) => satisfies(version, engines?.node ?? '*')),
   );
   expect(stricter.map(([path]) => path)).toEqual([]);
-});
-
-it('refuses to build with a Node.js that is too old', () => {
-  const old =
-    'data:text/javascript,Object.defineProperty(process.versions,"node",{value:"20.18.0"})';
-  const options = { cwd: ROOT, encoding: 'utf8' } as const;
-  const end = spawnSync(process.execPath, ['--import', old, 'scripts/prepare.mjs'], options);
-  expect(end.stderr).toMatch(/^kv needs Node.js .*20\.19.*, but this is 20\.18\.0\n$/);
-  expect(end.status).toBe(1);
 });

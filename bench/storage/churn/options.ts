@@ -29,7 +29,9 @@ export function optionsOf(args: string[]) {
     throw new BadOption(`--mode must be lww or serial, not "${values.mode}"`);
   const launcher = resolve(values.build, 'bin/run.js');
   if (!existsSync(launcher))
-    throw new BadOption(`--build must be a checkout of kv that has been built, not "${values.build}"`);
+    throw new BadOption(
+      `--build must be a checkout of kv that has been built, not "${values.build}"`,
+    );
   const hintWindowMs = durationOf('--hint-window', values['hint-window']);
   if (hintWindowMs < SETTINGS['hint-window'].min || hintWindowMs >= DEFAULT_SETTINGS.graceMs)
     throw new BadOption('--hint-window must be at least 10s, and below the default grace');

@@ -92,7 +92,8 @@ describe('with ever new keys, the simulator detects a purge of expired values th
       PurgeWatermarks.prototype,
       'raise',
       (right) =>
-        function (this: PurgeWatermarks, namespace, runs, { deletedMs, expiredMs = 0 }) {
+        function (this: PurgeWatermarks, ...[namespace, runs, cutOffs]) {
+          const { deletedMs, expiredMs = 0 } = cutOffs;
           const earlyMs = expiredMs > 0 ? expiredMs + 40_000 : 0;
           return right.call(this, namespace, runs, { deletedMs, expiredMs: earlyMs });
         },
