@@ -87,7 +87,10 @@ export interface Namespace extends NamespaceSpec {
   readonly isDerived?: boolean | undefined;
   /** The latest restore into it; absent if there was none. */
   readonly restore?: NamespaceRestore | undefined;
-  /** The version time of a cancelled restore, which may be resumed. It holds the early purge back. */
+  /**
+   * The version time of a restore that may be resumed here: a cancelled one, or one that was
+   * unfinished when this namespace was created. It holds the early purge back.
+   */
   readonly cancelledRestoreMs?: number | undefined;
   /** Present exactly while `changesMs` is. */
   readonly feed?: NamespaceFeed | undefined;

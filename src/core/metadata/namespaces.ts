@@ -102,8 +102,18 @@ export function createNamespace(state: ClusterMetadata, spec: NamespaceSpec): Cl
   checkReplication(state, spec);
   checkHome(state, spec);
   checkLevel(state, spec);
-  const namespace: Namespace = { ...spec, id: state.epoch + 1 };
+  const namespace: Namespace = { ...spec, id: state.epoch + 1, ...holdOfNew(state) };
   return { ...state, namespaces: [...state.namespaces, namespace] };
+}
+
+/** A new namespace may replace one that an unfinished restore has lost, so it waits for that restore. */
+function holdOfNew({
+  settings,
+  namespaces,
+}: ClusterMetadata): Pick<Namespace, 'cancelledRestoreMs'> {
+  const running = namespaces.flatMap((one) => unfinishedRestore(one) ?? []);
+  if (running.length === 0 || settings.earlyPurgeSinceMs === undefined) return {};
+  return { cancelledRestoreMs: Math.min(...running.map((one) => versionOfRestore(one).ms)) };
 }
 
 /**
@@ -145,7 +155,13 @@ export function setRestore(
     if (cancelled === undefined || state.settings.earlyPurgeSinceMs === undefined) return next;
     return { ...next, cancelledRestoreMs: versionOfRestore(cancelled).ms };
   };
-  const namespaces = state.namespaces.map((one) => (targets.has(one) ? changed(one) : one));
+  const released = (namespace: Namespace): Namespace =>
+    namespace.cancelledRestoreMs !== undefined &&
+    restore?.missing.length === 0 &&
+    namespace.cancelledRestoreMs === versionOfRestore(restore).ms
+      ? withoutCancelledRestore(namespace)
+      : namespace;
+  const namespaces = state.namespaces.map((one) => (targets.has(one) ? changed : released)(one));
   return { ...state, namespaces };
 }
 

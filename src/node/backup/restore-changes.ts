@@ -23,7 +23,7 @@ import { restoreId } from '../../wording/job-progress.js';
 export function decideRestore(
   state: ClusterMetadata,
   change: RestoreChange,
-  checkAge: () => void,
+  checkAge: (version: string, targets: readonly Namespace[]) => void,
 ): MetadataChange | undefined {
   const { step, namespaceIds, backup, version, workers, worker } = change;
   const targets = namespaceIds.map((id) => restoredNamespace(state, id));
@@ -44,7 +44,8 @@ export function decideRestore(
     if (running?.missing.includes(worker) !== true) return undefined;
     return set({ ...running, missing: running.missing.filter((one) => one !== worker) });
   }
-  if (running === undefined) checkAge();
+  const unprotected = targets.filter((one) => unfinishedRestore(one)?.version !== kept);
+  if (running === undefined || unprotected.length > 0) checkAge(kept, unprotected);
   if (isRecorded) return undefined;
   // Every worker starts as missing, even in a running restore: a namespace that was dropped and
   // created again has lost what the finished workers wrote.

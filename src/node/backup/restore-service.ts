@@ -118,11 +118,11 @@ export class RestoreService implements RestoreCalls {
     if (waiting !== undefined) throw waiting;
     await this.#catchUp(Math.max(change.epoch, ...namespaceIds), remainingMs);
     const decide = (state: ClusterMetadata): MetadataChange | undefined =>
-      decideRestore(state, change, () =>
+      decideRestore(state, change, (version, targets) =>
         this.#checkAge(
-          versionOfRestore(change),
-          namespaceIds.map((id) => restoredNamespace(state, id)),
-          step === 'check',
+          versionOfRestore({ version }),
+          targets,
+          step === 'check' && version === change.version,
         ),
       );
     let state = this.#metadata();

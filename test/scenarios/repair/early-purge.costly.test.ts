@@ -9,6 +9,7 @@ import { DEFAULT_SETTINGS, NEW_CLUSTER_SETTINGS } from '../../../src/core/settin
 import { encodeDataKey } from '../../../src/core/version/data-key.js';
 import { encodeRecord } from '../../../src/core/version/record-codec.js';
 import { formatVersion } from '../../../src/core/version/version.js';
+import { assert } from '../../../src/stdx/assert.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { SHARD_FOLDER, TOMBSTONE_ENTRIES, WATERMARKS } from '../../../src/store/api/format.js';
 import { withLittleUpkeep, type NodeOperation } from '../../support/cluster/booted-cluster.js';
@@ -53,6 +54,30 @@ async function untilPurged(key: string, limitMs = BOUND_MS): Promise<void> {
   for (let leftMs = limitMs; leftMs > 0 && holders(key).length > 0; leftMs -= 1_000)
     await pass(1_000);
   expect(holders(key)).toEqual([]);
+}
+
+function idOf(name: string): number {
+  const namespace = cluster.view('n1').metadata.namespaces.find((one) => one.name === name);
+  assert(namespace !== undefined, 'the namespace exists');
+  return namespace.id;
+}
+
+/** Returns the calls of a restore whose version is the present time. */
+function newRestore() {
+  const { node } = cluster.at('n1');
+  const version = versionAgo(0);
+  const restore = { backup: '20260101-000000-abcd', version: formatVersion(version), workers: 1 };
+  const step = (name: 'begin' | 'finish' | 'abandon', namespaces = ['default']) => {
+    const change = { step: name, namespaceIds: namespaces.map(idOf), worker: 1, epoch: 0 };
+    return cluster.run(node.restore.change({ ...change, ...restore }, 5_000));
+  };
+  const load = (namespace: string, keys: readonly string[]) => {
+    const value = utf8Encode('v');
+    const records = keys.map((key) => ({ key: utf8Encode(key), value, sibling: 0 }));
+    const batch = { clusterId: node.clusterId(), namespaceId: idOf(namespace), version, records };
+    return cluster.run(node.restore.load(batch, 5_000));
+  };
+  return { step, load };
 }
 
 function headsOn(name: string): number {
@@ -188,30 +213,13 @@ it('a lone machine decides serial writes after an outage that outlasts the hint 
 
 it('a cancelled restore holds the purge back, so that it can be resumed', async () => {
   await boot(3);
-  const version = versionAgo(0);
-  const restore = { backup: '20260101-000000-abcd', version: formatVersion(version), workers: 1 };
-  const step = (name: 'begin' | 'abandon') =>
-    cluster.run(
-      cluster
-        .at('n1')
-        .node.restore.change(
-          { step: name, namespaceIds: [1], worker: 1, epoch: 0, ...restore },
-          5_000,
-        ),
-    );
+  const { step, load } = newRestore();
   await step('begin');
   await step('abandon');
   await putExpiring('ended');
   await pass(BOUND_MS);
   await step('begin');
-  const { node } = cluster.at('n1');
-  const records = ['ended', 'restored'].map((key) => ({
-    key: utf8Encode(key),
-    value: utf8Encode('v'),
-    sibling: 0,
-  }));
-  const batch = { clusterId: node.clusterId(), namespaceId: 1, version, records };
-  await cluster.run(node.restore.load(batch, 5_000));
+  await load('default', ['ended', 'restored']);
   expect(await cluster.get('n1', 'restored')).toBe('v');
   expect(await cluster.get('n1', 'ended')).toBeUndefined();
   await step('abandon');
@@ -219,6 +227,37 @@ it('a cancelled restore holds the purge back, so that it can be resumed', async 
   await untilPurged('ended');
   await alter('default', { graceMs: 'default' });
   await expect(step('begin')).rejects.toMatchObject({ code: 'KV_RESTORE_REFUSED' });
+});
+
+describe('an unfinished restore that is older than the hint window', () => {
+  it('fills a namespace that was dropped and created again, and then holds no other', async () => {
+    await boot(3);
+    await create('b', 'lww');
+    const { step, load } = newRestore();
+    await step('begin', ['default', 'b']);
+    await cluster.run(admin().namespaces.change({ action: 'drop', name: 'b' }, 5_000));
+    for (const name of ['b', 'other']) {
+      await create(name, 'lww');
+      await putExpiring(name, name);
+    }
+    await pass(BOUND_MS);
+    await step('begin', ['default', 'b']);
+    await load('b', ['restored']);
+    expect(holders('restored')).toHaveLength(3);
+    await step('finish', ['default', 'b']);
+    for (const key of ['b', 'other']) await untilPurged(key);
+  });
+
+  it('refuses a further namespace whose purge may have passed it', async () => {
+    await boot(3);
+    await create('b', 'lww');
+    const { step } = newRestore();
+    await step('begin');
+    await pass(BOUND_MS);
+    const refused = { code: 'KV_RESTORE_REFUSED' };
+    await expect(step('begin', ['default', 'b'])).rejects.toMatchObject(refused);
+    await step('begin');
+  });
 });
 
 describe('an upgraded cluster', () => {
