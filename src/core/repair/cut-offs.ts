@@ -78,8 +78,8 @@ export function purgeAges(
   const deletedMs = Math.max(lowestMs, graceAgeMs(settings, namespace.graceMs));
   if (settings.earlyPurgeSinceMs === undefined || namespace.mode === 'siblings')
     return { deletedMs, expiredMs: undefined };
-  // A feed reads an expiry's version from the tombstone.
-  return { deletedMs, expiredMs: Math.min(deletedMs, lowestMs + (namespace.changesMs ?? 0)) };
+  // A feed and a mirror read an expiry's version from the tombstone, even after the feed's length.
+  return { deletedMs, expiredMs: namespace.changesMs === undefined ? lowestMs : deletedMs };
 }
 
 /** Returns the highest cut-offs that a namespace allows when a node's clocks show these times. */

@@ -84,28 +84,23 @@ function purgeObstacle(
   { expired, deletes, atMs }: Omit<TombstoneUsage, 'bytes'> & { readonly atMs: number },
 ): PurgeObstacle {
   const { deletedMs, expiredMs } = purgeAges(settings, namespace);
-  const { mode, changesMs = 0, cancelledRestoreMs = -Infinity } = namespace;
+  const { mode, cancelledRestoreMs = -Infinity } = namespace;
   if (unfinishedRestore(namespace) !== undefined) return job('unfinished restore');
   if (deletes >= expired || mode === 'siblings' || expiredMs === deletedMs)
-    return option(
-      `grace period ${formatDuration(graceOf(settings, namespace))}`,
-      'tombstone-grace',
-    );
+    return {
+      name: `grace period ${formatDuration(graceOf(settings, namespace))}`,
+      remedy: "shorten the namespace's --tombstone-grace",
+      hint: 'kv help namespace alter',
+    };
   if (expiredMs === undefined)
     return { name: 'unfinished upgrade', remedy: 'finish it', hint: 'kv cluster upgrade' };
   if (atMs - cancelledRestoreMs < deletedMs)
     return { name: 'cancelled restore', remedy: 'wait for the grace period', hint: 'kv events' };
   if (plan !== undefined) return job('running plan');
-  if (changesMs > settings.hintWindowMs)
-    return option(`change feed ${formatDuration(changesMs)}`, 'changes');
   const name = `hint window ${formatDuration(settings.hintWindowMs)}`;
   return { name, remedy: 'shorten it, or add disk space', hint: 'kv cluster settings' };
 }
 
 function job(name: string): PurgeObstacle {
   return { name, remedy: 'let it finish', hint: 'kv job list' };
-}
-
-function option(name: string, flag: string): PurgeObstacle {
-  return { name, remedy: `shorten the namespace's --${flag}`, hint: 'kv help namespace alter' };
 }

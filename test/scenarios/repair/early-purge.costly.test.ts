@@ -90,19 +90,27 @@ describe('an expired value', () => {
     await boot(3);
     await create('serial', 'serial');
     await create('siblings', 'siblings');
-    await create('fed', 'lww', { changesMs: 120_000 });
     await run({ kind: 'delete', key: 'deleted' });
-    for (const name of ['default', 'serial', 'siblings', 'fed']) await putExpiring(name, name);
+    for (const name of ['default', 'serial', 'siblings']) await putExpiring(name, name);
     await pass(TTL_MS + WINDOW_MS);
     expect(holders('default')).toHaveLength(3);
     await pass(BOUND_MS - WINDOW_MS);
     expect([...holders('default'), ...holders('serial')]).toEqual([]);
     expect(['n1', 'n2', 'n3'].map(headsOn)).toEqual([0, 0, 0]);
-    for (const key of ['deleted', 'siblings', 'fed', ...KEYS]) expect(holders(key)).toHaveLength(3);
+    for (const key of ['deleted', 'siblings', ...KEYS]) expect(holders(key)).toHaveLength(3);
     expect(await run({ kind: 'get', key: 'deleted' })).toHaveProperty('version.ms');
-    expect(await run({ kind: 'get', key: 'fed', namespace: 'fed' })).toHaveProperty('version.ms');
-    await untilPurged('fed', 120_000);
     expect(cluster.machine('n1').disk.keys(SHARD_FOLDER, TOMBSTONE_ENTRIES)).toHaveLength(2);
+  });
+
+  it('keeps its version for the grace in a namespace with a feed, however short', async () => {
+    await boot(3);
+    await create('fed', 'lww', { changesMs: 60_000, graceMs: 300_000 });
+    const { version } = await putExpiring('fed', 'fed');
+    await pass(290_000);
+    // Both a feed's late consumer and a mirror's loop guard make this read.
+    const read = await run({ kind: 'get', key: 'fed', namespace: 'fed' });
+    expect(read).toMatchObject({ found: false, version });
+    await untilPurged('fed');
   });
 
   it('waits for an owner that missed it, whose older value then stays gone', async () => {

@@ -57,7 +57,7 @@ it.each([
     'kv help namespace alter',
     alertsOf([node('n1')], { mode: 'siblings', graceMs: 2 * DAY_MS }),
   ],
-  ['change feed 1d', 'kv help namespace alter', alertsOf([node('n1')], { changesMs: DAY_MS })],
+  ['grace period 10d', 'kv help namespace alter', alertsOf([node('n1')], { changesMs: DAY_MS })],
   ['unfinished upgrade', 'kv cluster upgrade', alertsOf([node('n1')], {}, DEFAULT_SETTINGS)],
   ['cancelled restore', 'kv events', alertsOf([node('n1')], { cancelledRestoreMs: NOW_MS - 1 })],
 ])('the alert names the obstacle %s and its command', (obstacle, hint, [alert]) => {
