@@ -1,4 +1,8 @@
-import { unfinishedByNode } from '../../core/backup/restore-state.js';
+import {
+  unfinishedByNode,
+  unfinishedRestore,
+  versionOfRestore,
+} from '../../core/backup/restore-state.js';
 import { expected, KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
@@ -242,7 +246,7 @@ export class HintService implements HintSink {
    * Returns the time until a hint expires. Nothing expires before the clock is compared with a
    * peer's, because it may be hours ahead.
    */
-  #leftMs(storedMs: number, versionMs = storedMs): number {
+  #leftMs(storedMs: number, versionMs = storedMs, namespace?: number): number {
     const { hlc } = this.#parts;
     const settings = this.#settings();
     if (!hlc.isCompared()) return settings.hintWindowMs;
@@ -251,9 +255,17 @@ export class HintService implements HintSink {
     const nowMs = hlc.versionMs();
     // Its key's tombstone may be purged, and a new owner has no watermark that would reject it.
     const isEarly = settings.earlyPurgeSinceMs !== undefined;
-    const fromMs = isEarly ? Math.min(storedMs, versionMs) : storedMs;
-    if (nowMs - fromMs >= forgottenAgeAt(settings, nowMs)) return 0;
+    const forgottenMs = nowMs - forgottenAgeAt(settings, nowMs);
+    if (isEarly && versionMs <= forgottenMs && !this.#isRestoring(namespace, versionMs)) return 0;
+    if (storedMs <= forgottenMs) return 0;
     return windowLeftMs(storedMs, nowMs, settings.hintWindowMs);
+  }
+
+  /** Whether this is the version of an unfinished restore, which no purge can have passed. */
+  #isRestoring(id: number | undefined, versionMs: number): boolean {
+    const namespaces = this.#parts.metadata.current()?.metadata.namespaces;
+    const restore = unfinishedRestore(namespaces?.find((one) => one.id === id) ?? {});
+    return restore !== undefined && versionOfRestore(restore).ms === versionMs;
   }
 
   /**
@@ -291,7 +303,7 @@ export class HintService implements HintSink {
       delivery: this.#delivery,
       remote: this.#remote,
       metrics: this.#metrics,
-      leftMs: (storedMs, versionMs) => this.#leftMs(storedMs, versionMs),
+      leftMs: (storedMs, versionMs, namespace) => this.#leftMs(storedMs, versionMs, namespace),
       mayReplay: () => this.#mayReplay(target),
       onBegun: (delivered) => {
         this.#events.reportBegun(target, delivered + (this.#hints.tallies.of(target)?.count ?? 0));

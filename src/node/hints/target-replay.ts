@@ -26,7 +26,7 @@ export interface TargetReplayParts extends PacerEnv {
   readonly buggify: Buggify;
   readonly metrics: HintMetrics;
   /** Time until a hint stored at `storedMs` expires; zero if it has expired. */
-  readonly leftMs: (storedMs: number, versionMs?: number) => number;
+  readonly leftMs: (storedMs: number, versionMs?: number, namespace?: number) => number;
   /** Whether hints may be sent to the target now. */
   readonly mayReplay: () => boolean;
   /**
@@ -308,7 +308,7 @@ export class TargetReplay {
     // A set's version is that of its newest dot, which may be much older than the write.
     const isPlain = hint !== undefined && !isSetRecord({ header: hint.record });
     const versionMs = isPlain ? versionOfRecord(hint.record).ms : undefined;
-    return this.#parts.leftMs(id.storedMs, versionMs) === 0;
+    return this.#parts.leftMs(id.storedMs, versionMs, id.namespace) === 0;
   }
 
   #mayContinue(): boolean {

@@ -256,6 +256,20 @@ describe('an unfinished restore that is older than the hint window', () => {
     for (const key of ['b', 'other']) await untilPurged(key);
   });
 
+  it('reaches a replica that was down through its hints', async () => {
+    await boot(3);
+    const { step, load } = newRestore();
+    await step('begin');
+    await pass(BOUND_MS);
+    await cluster.lose('n3');
+    await load('default', ['one', 'two']);
+    await cluster.start('n3');
+    await pass(5_000);
+    const { metrics } = cluster.at('n1');
+    expect(metrics.value('kv_node_hints_expired_total')).toBe(0);
+    for (const key of ['one', 'two']) expect(holders(key)).toHaveLength(3);
+  });
+
   it('refuses a further namespace whose purge may have passed it', async () => {
     await boot(3);
     await create('b', 'lww');
