@@ -24,9 +24,34 @@ export function checkGraceChange(
       away,
       'may hold hints that would revive deleted keys under a shorter tombstone-grace',
     );
-  // Only all owners of a range together can purge.
-  if (toMs > fromMs && namespaces.some((one) => view.ownersOf(one, 0).read.length <= away.length))
+  if (toMs > fromMs && couldPurge(view, away, namespaces))
     refuseAway(away, 'could go on purging by the former tombstone-grace');
+}
+
+/**
+ * Warns of a longer hint window that the nodes in `away` do not know. A refusal would save no hint,
+ * because the former window drops it too.
+ */
+export function notesOnWindow(
+  view: ClusterView,
+  away: readonly string[],
+  formerMs: number,
+): readonly string[] {
+  const { settings, namespaces } = view.metadata;
+  if (settings.earlyPurgeSinceMs === undefined || settings.hintWindowMs <= formerMs) return [];
+  if (away.length === 0 || !couldPurge(view, away, namespaces)) return [];
+  return [
+    `${namesText(away)} could go on purging by the former hint-window, and then ignore hints that are older than it.`,
+  ];
+}
+
+/** Only all owners of a range together can purge. */
+function couldPurge(
+  view: ClusterView,
+  away: readonly string[],
+  namespaces: readonly Namespace[],
+): boolean {
+  return namespaces.some((one) => view.ownersOf(one, 0).read.length <= away.length);
 }
 
 /** @throws KvError KV_SETTING_REFUSED if any node is away */

@@ -23,7 +23,7 @@ import { joinedView } from '../joined-view.js';
 import { refuseUnreadable } from '../metadata/older-members.js';
 import { membersBehind } from '../reports/members-behind.js';
 import type { ContextParts } from '../services.js';
-import { checkGraceChange, refuseAway } from './grace-change.js';
+import { checkGraceChange, notesOnWindow, refuseAway } from './grace-change.js';
 import type { NamespaceAdminParts } from './namespace-admin.js';
 
 export interface SettingsAdminParts
@@ -75,10 +75,10 @@ export class SettingsAdmin {
       ? this.#commit(edits, attempt)
       : this.#commitWindowFirst(edits, attempt));
     await pause(clock, SPREAD_MS);
-    return {
-      ...this.#viewOf(changed, before, wanted),
-      behind: await this.#behind(changed, attempt),
-    };
+    const behind = await this.#behind(changed, attempt);
+    const shown = this.#viewOf(changed, before, wanted);
+    const notes = [...shown.notes, ...notesOnWindow(changed, behind, before.hintWindowMs)];
+    return { ...shown, behind, notes };
   }
 
   async #finishUpgrade(attempt: Attempt): Promise<SettingsView> {

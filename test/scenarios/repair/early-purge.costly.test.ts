@@ -198,6 +198,20 @@ it('a write that would exist only as a hint needs a version that outlasts the hi
   await expect(put(10_000)).resolves.toMatchObject({ kind: 'written' });
 });
 
+it('a longer hint window warns if all owners of a range may be out of reach', async () => {
+  await boot(3);
+  const spec = { name: 'single', mode: 'lww', replication: { dc1: 1 } } as const;
+  const namespace = { ...spec, ...newOptions('lww', {}) };
+  await cluster.lose('n3');
+  expect((await set({ 'hint-window': '1m' })).notes).toEqual([]);
+  await cluster.start('n3');
+  await cluster.run(admin().namespaces.change({ action: 'create', namespace }, 5_000));
+  expect((await set({ 'hint-window': '2m' })).notes).toEqual([]);
+  await cluster.lose('n3');
+  const { notes } = await set({ 'hint-window': '3m' });
+  expect(notes).toEqual([expect.stringContaining('n3 could go on purging by the former')]);
+});
+
 it('a lone machine decides serial writes after an outage that outlasts the hint window', async () => {
   cluster = await ChangingCluster.of(3, 1, (one) => {
     withLittleUpkeep(one);
