@@ -274,7 +274,11 @@ export class RestoreRun {
       if (typeof found !== 'object') continue;
       const ours = targets.filter(({ restore }) => restore && hasWriter(restore, this.#writerId));
       const isComplete = ours.length === names.size;
-      if (!isComplete) await check(found);
+      const rest = [...names].filter((name) => ours.every((one) => one.name !== name));
+      if (!isComplete)
+        await check(found).catch((error: unknown) => {
+          throw ours.length > 0 ? refusalOfRest(error, rest) : error;
+        });
       const ageMs = (described.atMs ?? Infinity) - found.ms;
       const isFinal =
         isComplete &&
@@ -464,6 +468,14 @@ function endsRepeat(cause: unknown, isWithinGrace: boolean): true {
   if (isWithinGrace) return true;
   const message = `the restore is already complete, and repeating it could undo later deletes: ${START_AFRESH}`;
   throw new KvError(cause.code, message, { cause });
+}
+
+/** Adds the way out to a refusal to repeat a restore that some of its namespaces have lost. */
+function refusalOfRest(cause: unknown, rest: readonly string[]): unknown {
+  if (!(cause instanceof KvError) || cause.code !== 'KV_RESTORE_REFUSED') return cause;
+  const flags = rest.map((name) => `-n ${name}`).join(' ');
+  const message = `some namespaces are already restored, and repeating that could undo later deletes: restore the rest with ${flags}`;
+  return new KvError(cause.code, message, { cause });
 }
 
 function rowOf(

@@ -143,6 +143,26 @@ describe('a restore', () => {
     expect(await restore(origin, request)).toMatchObject({ alreadyComplete: false, written: 24 });
   });
 
+  it('names the way to a dropped namespace once the others may have purged', async () => {
+    const { origin, client, backups } = await backedUp();
+    await addNamespace(origin, 'other');
+    await origin.run(client.put('k', 'kept', { namespace: 'other' }));
+    backups.take();
+    const target = await loggedCluster(1, { seed: 2, atMs: nowOf(origin) });
+    const { settings, namespaces } = target.at('n1').node.admin;
+    const window = { values: { 'hint-window': '20s' }, dryRun: false };
+    await target.run(settings.call(window, 5_000));
+    await target.run(settings.call({ values: {}, dryRun: false, finishesUpgrade: true }, 5_000));
+    await restore(target, { source: await backups.open() });
+    await target.scheduler.advance(60_000);
+    await target.run(namespaces.change({ action: 'drop', name: 'app' }, 5_000));
+    await expect(restore(target, { source: await backups.open() })).rejects.toThrow(
+      'restore the rest with -n app',
+    );
+    await restore(target, { source: await backups.open({ namespaces: ['app'] }) });
+    expect(await valuesIn(target)).toEqual(KEYS.map(() => 'second'));
+  });
+
   it('stays cancelled if that happens while a resumed run reads the backup', async () => {
     const source = await (await backedUp()).backups.open({ namespaces: ['app'] });
     const target = await loggedCluster(1, { seed: 2 });
