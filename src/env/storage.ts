@@ -286,8 +286,8 @@ export interface LogUpkeep {
   /** The garbage above the limit at which writers wait for the collector. */
   excessBytes(): number;
   room(): LogRoom;
-  /** Whether a removal, sweep or purge may write now. On a nearly full disk they take turns with the collector. */
-  admitsUpkeep(): boolean;
+  /** Whether a removal, sweep or purge may write now, behind the `queuedBytes`. On a nearly full disk they take turns with the collector. */
+  admitsUpkeep(queuedBytes?: number): boolean;
   /** The hold that an earlier process persisted. The caller must release it. */
   persistedHold(): SegmentHold | undefined;
   /** Bytes of collected segments that stay until a running backup has stored them. */

@@ -18,11 +18,11 @@ export type SpaceUse = 'write' | 'move' | 'delete';
 const LEFT_SHARE = { move: 1 / 2, delete: 1 / 8 };
 /** Writes resume when this share of the working room is free above the reserve. */
 const RESUME_SHARE = 1 / 4;
-/** Deletes also leave this many times the room that the index needs, so that upkeep can follow them. */
-const INDEX_ROOMS = 1.25;
 const MIN_WORKING_BYTES = 16 * 1024 * 1024;
 /** Free space is checked early once records may have used this share of what was left for them. */
 const UNCHECKED = { share: 1 / 4, minBytes: 64 * 1024 };
+/** A delete writes its key this many times: to the log, and twice to LevelDB's log and to a table. */
+const DELETE_COPIES = 5;
 
 /** Returns the working room: the part of the reserve that a log of this size can need for its own upkeep. */
 export function workingBytesOf(reserveBytes: number, logBytes: number): number {
@@ -57,6 +57,8 @@ export class DiskReserve {
   #pinned: Pick<PinnedSpaceWatch, 'refresh' | 'backupBytes'> | undefined;
   /** Bytes that may be admitted before the next check. */
   #uncheckedBytes = Infinity;
+  /** What the deletes since the start of the last check will take. */
+  #deletedBytes = 0;
   #isReclaiming = false;
 
   constructor(parts: DiskReserveParts) {
@@ -121,8 +123,10 @@ export class DiskReserve {
       this.#refusals.inc();
       return this.fullness();
     }
+    const takenBytes = use === 'delete' ? DELETE_COPIES * bytes : bytes;
+    if (use === 'delete') this.#deletedBytes += takenBytes;
     // A fast writer could fill a small reserve between two regular checks.
-    if ((this.#uncheckedBytes -= bytes) < 0) void this.#checkFreeSpace();
+    if ((this.#uncheckedBytes -= takenBytes) < 0) void this.#checkFreeSpace();
     return undefined;
   }
 
@@ -146,13 +150,14 @@ export class DiskReserve {
   }
 
   #hasRoom(use: keyof typeof LEFT_SHARE): boolean {
-    return (this.#freeBytes ?? Infinity) >= this.#leftBytes(use);
+    return (this.#freeBytes ?? Infinity) - this.#deletedBytes >= this.#leftBytes(use);
   }
 
-  /** The free space that a use must leave. */
+  /** The free space that a use must leave. It includes the index's room, and more than upkeep leaves. */
   #leftBytes(use: keyof typeof LEFT_SHARE): number {
     const indexBytes = this.#engine?.logUpkeep().room().indexBytes ?? 0;
-    return Math.max(this.#workingBytes() * LEFT_SHARE[use], indexBytes * INDEX_ROOMS);
+    const workingBytes = this.#workingBytes();
+    return Math.max(workingBytes * LEFT_SHARE[use], indexBytes + workingBytes * LEFT_SHARE.delete);
   }
 
   /** Checks free space now, then every few seconds. */
@@ -172,10 +177,12 @@ export class DiskReserve {
     if (this.#isChecking) return;
     this.#isChecking = true;
     this.#uncheckedBytes = 0;
+    const deletedBytes = this.#deletedBytes;
     const { disk, log } = this.#parts.env;
     try {
       const borrowedBytes = this.#borrowedBytes();
       this.#freeBytes = await disk.freeBytes();
+      this.#deletedBytes -= deletedBytes;
       this.#setLacksInodes(disk.shortage() === 'inodes');
       // The collector may have copied more, or deleted its segment, during the call.
       this.#evaluate(this.#freeBytes ?? Infinity, Math.max(borrowedBytes, this.#borrowedBytes()));

@@ -11,7 +11,10 @@ const ASK_MS = 50;
 interface UpkeepGateParts {
   readonly clock: Pick<Clock, 'after' | 'monotonicMs'>;
   readonly storage: Pick<RecordStorage, 'logUpkeep'>;
-  readonly writer: { enqueue(pending: PendingMutation, priority: 'background'): void };
+  readonly writer: {
+    readonly queueBytes: number;
+    enqueue(pending: PendingMutation, priority: 'background'): void;
+  };
 }
 
 /** Whether a background change is upkeep, which takes space only to free more: a removal, a sweep or a purge. */
@@ -55,15 +58,21 @@ export class UpkeepGate {
   }
 
   #isOpen(): boolean {
-    return this.#parts.storage.logUpkeep().admitsUpkeep();
+    const { storage, writer } = this.#parts;
+    return storage.logUpkeep().admitsUpkeep(writer.queueBytes);
   }
 
   #ask(untilMs: number): void {
     const { clock, writer } = this.#parts;
     this.#timer = clock.after(ASK_MS, () => {
-      if (this.#isOpen())
-        for (const pending of this.#takeAll()) writer.enqueue(pending, 'background');
-      else if (clock.monotonicMs() < untilMs) this.#ask(untilMs);
+      let passed = 0;
+      for (; passed < this.#waiting.length && this.#isOpen(); passed++) {
+        const pending = this.#waiting[passed]!;
+        this.#waitingBytes -= pending.sizeBytes;
+        writer.enqueue(pending, 'background');
+      }
+      this.#waiting.splice(0, passed);
+      if (this.#waiting.length > 0 && clock.monotonicMs() < untilMs) this.#ask(untilMs);
       else for (const { done } of this.#takeAll()) done({ kind: 'overloaded' });
     });
   }

@@ -252,8 +252,8 @@ export class LogStorage extends LogReads implements RecordStorage, LogUpkeep {
     return this.#collector.room;
   }
 
-  admitsUpkeep(): boolean {
-    return this.#collector.admitsUpkeep();
+  admitsUpkeep(queuedBytes = 0): boolean {
+    return this.#collector.admitsUpkeep(queuedBytes);
   }
 
   persistedHold(): SegmentHold | undefined {

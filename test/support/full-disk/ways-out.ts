@@ -43,8 +43,12 @@ export const WAYS = {
       const left = new Set<number>();
       await node.forEach('doomed', async (record) => left.add(record));
       await until(node, async () => {
+        // After a refusal, the operator waits before going on.
+        let hasRoom = true;
         await node.forEach('doomed', async (record) => {
-          if (left.has(record) && (await unlessFull(node.delete(record)))) left.delete(record);
+          if (!hasRoom || !left.has(record)) return;
+          if (await unlessFull(node.delete(record))) left.delete(record);
+          else hasRoom = false;
         });
         if (left.size > 0 && hasLargeTombstones(node)) await purge(node);
         return left.size === 0;
@@ -91,14 +95,13 @@ export const WAYS = {
   'fewer replicas': {
     prepare: async (node) => {
       await startSecondNode(node);
-      for (const name of ['kept', 'doomed'])
-        await node.kv(`namespace alter ${name} --replication 2 --stage`);
-      await node.kv('cluster commit --yes');
+      await node.kv('node join n2 --yes');
+      await cleanedUp(node);
+      await replicate(node, 2);
+      await node.kv('compact');
     },
     take: async (node) => {
-      for (const name of ['kept', 'doomed'])
-        await node.kv(`namespace alter ${name} --replication 1 --stage`);
-      await node.kv('cluster commit --yes --force');
+      await replicate(node, 1);
       await cleanedUp(node);
     },
   },
@@ -233,6 +236,13 @@ async function startSecondNode({ stage, node }: FullNode): Promise<void> {
   await startNode(stage, 'n2', ['--join', node.ready.listen]);
 }
 
-function cleanedUp(node: FullNode): Promise<void> {
-  return until(node, async () => (await node.storage()).cleanups?.ended.length === 1);
+async function replicate(node: FullNode, replicas: number): Promise<void> {
+  await node.kv(`namespace alter doomed --replication ${replicas} --yes`);
+}
+
+/** Waits for the event of the cleanup that follows a plan. */
+async function cleanedUp(node: FullNode): Promise<void> {
+  const ends = (): number => node.log.split('removed the records of unowned ranges').length;
+  const before = ends();
+  await until(node, async () => ends() > before);
 }

@@ -65,6 +65,8 @@ class RemovalRun {
 
   async #write(namespace: number, count: number): Promise<void> {
     const shapes = Array.from({ length: count }, () => this.#draw(namespace));
+    // A lone record among those that stay leaves its segment not worth rewriting after the drop.
+    if (namespace === 100) shapes.push({ ...this.#draw(this.#doomed), value: new Uint8Array(1) });
     await this.#under.settle(Promise.all(shapes.map((shape) => this.#under.put(shape))));
     for (const shape of shapes) this.#model.set(toHex(keyAt(shape)), shape);
   }

@@ -19,7 +19,7 @@ beforeEach(() => {
   gate = new UpkeepGate({
     clock: new SimProcess('n1', scheduler),
     storage: { logUpkeep: () => ({ admitsUpkeep: () => isOpen }) as LogUpkeep },
-    writer: { enqueue: ({ done }) => done({ kind: 'written' }) },
+    writer: { queueBytes: 0, enqueue: ({ done }) => done({ kind: 'written' }) },
   });
 });
 

@@ -14,6 +14,7 @@ import { syncDirectory } from '../../../host/directories.js';
 import { findingCompactor } from '../../../host/compactor-priority.js';
 import { isIoLate, trackCompaction } from '../../../host/pending-io.js';
 import { sharedDelayMs } from '../../../host/system-clock.js';
+import { compareBytes } from '../../../stdx/bytes.js';
 import { Deferred } from '../../../stdx/deferred.js';
 import type { Eventually } from '../../../stdx/eventually.js';
 import { TaskQueue } from '../../../stdx/task-queue.js';
@@ -26,6 +27,7 @@ import { Memtable } from './memtable.js';
 import { isShortage, outlastShortage } from './outlast-shortage.js';
 import { refuseDamagedWriteLog } from './tables/check-tables.js';
 import { LiveTables } from './tables/live-tables.js';
+import type { ListedTable } from './tables/manifest.js';
 import { TableCache } from './tables/table-cache.js';
 import { WriteBuffer, type Level } from './write-buffer.js';
 
@@ -40,6 +42,8 @@ const REFRESH_MS = { min: 500, max: 8_000 };
 /** A small reserve is used up sooner by those files, so the first look comes after a millisecond for each MiB. */
 const RESERVE_BYTES_PER_MS = 1024 * 1024;
 const SOONEST_REFRESH_MS = 20;
+/** A reserve of fewer tables has room for only one compaction at a time. */
+const ROOMY_TABLES = 32;
 /** The shortest time between two compactions that iterations cause. */
 const PURGE_EVERY_MS = 60_000;
 /** A flush starts at this share of the write buffer, before LevelDB would start its own. */
@@ -252,6 +256,32 @@ export class LevelStorage implements Storage {
 
   async compact({ gte, lt }: Pick<KeyRange, 'gte' | 'lt'>): Promise<void> {
     await this.flush();
+    const { reserveBytes = 0, maxFileBytes } = this.#options;
+    const isTight = reserveBytes > 0 && reserveBytes < ROOMY_TABLES * maxFileBytes;
+    if (isTight) await this.#compactTopTables({ gte, lt });
+    if (!isTight || this.#tables.current.runs.some(({ level }) => level > 2))
+      await this.#compactAndRefresh(gte, lt);
+  }
+
+  /**
+   * Pushes down the tables of levels 0 and 1 one at a time. Each may overlap ten below it, and in one
+   * call the files that the first replaces would still be open during the next.
+   */
+  async #compactTopTables({ gte, lt }: Pick<KeyRange, 'gte' | 'lt'>): Promise<void> {
+    const listedIn = (level: number): readonly ListedTable[] =>
+      this.#tables.current.runs
+        .flatMap((run) => (run.level === level ? run.tables : []))
+        .map(({ listed }) => listed);
+    for (const level of [0, 1])
+      for (const { number, firstKey, lastKey } of listedIn(level)) {
+        if (compareBytes(firstKey, lt) >= 0 || compareBytes(lastKey, gte) < 0) continue;
+        const key = compareBytes(firstKey, gte) > 0 ? firstKey : gte;
+        if (listedIn(level).some((one) => one.number === number))
+          await this.#compactAndRefresh(key, key);
+      }
+  }
+
+  async #compactAndRefresh(gte: Uint8Array, lt: Uint8Array): Promise<void> {
     await trackCompaction(this.#compact(gte, lt));
     await this.#refresh();
   }

@@ -150,7 +150,8 @@ export class Collector {
     this.#parts = parts;
     this.#tasks = new TaskGroup(env.clock);
     this.#pressure = new GarbagePressure(parts);
-    this.#rounds = new FreeingRounds({ writtenBytes, ...parts });
+    const indexBytes = (): number => this.#index.neededBytes;
+    this.#rounds = new FreeingRounds({ writtenBytes, indexBytes, ...parts });
     this.#index = new IndexRoom({ disk: env.disk, ...parts });
     this.#pacer = new Pacer(env, () => this.#pace());
     this.#throttle = new WriteThrottle(env.clock, CREDIT_STEPS * limits.moveBytes);
@@ -210,8 +211,8 @@ export class Collector {
   }
 
   /** Whether upkeep may write now. If not, the collector takes its turn. */
-  admitsUpkeep(): boolean {
-    if (!this.#rounds.isSpent || this.#tasks.isStopping()) return true;
+  admitsUpkeep(queuedBytes: number): boolean {
+    if (this.#rounds.admits(queuedBytes) || this.#tasks.isStopping()) return true;
     this.look();
     return false;
   }
@@ -272,15 +273,22 @@ export class Collector {
     const pinned = await this.#pressure.measured(freeBytes, env.clock.monotonicMs());
     const largestBytes = Math.min(limits.segmentBytes.max, table.totals.bytes);
     await this.#index.measure(freeBytes, freeBytes < 2 * Math.max(reserveBytes, largestBytes));
-    const indexBytes = this.#index.neededBytes;
-    this.#rounds.measured({ freeBytes, indexBytes, isPinned: pinned.below > 0 });
-    const hasSmallValues = this.#index.tableBytes > SMALL_VALUES_INDEX * table.totals.bytes;
+    this.#rounds.measured({ freeBytes, isPinned: pinned.below > 0 });
+    const hasSmallValues = this.#hasSmallValues();
     const maxBytes = freeBytes * (hasSmallValues ? FREE_SHARE.smallValues : FREE_SHARE.largeValues);
-    return {
-      fits: (segment) =>
-        this.#keptBytes(segment) <= (segment.number < pinned.below ? pinned.roomBytes : maxBytes),
-      pinnedBelow: pinned.below,
+    const spareBytes = hasSmallValues ? Math.max(0, freeBytes - this.#index.minBytes) : Infinity;
+    const fits: SegmentTest = (segment) => {
+      const keptBytes = this.#keptBytes(segment);
+      // Moved small values take space in the index, and as much again in its next compaction.
+      const lostBytes = 2 * segment.liveBytes - (segment.bytes - keptBytes);
+      const roomBytes = segment.number < pinned.below ? pinned.roomBytes : maxBytes;
+      return keptBytes <= roomBytes && lostBytes <= spareBytes;
     };
+    return { fits, pinnedBelow: pinned.below };
+  }
+
+  #hasSmallValues(): boolean {
+    return this.#index.tableBytes > SMALL_VALUES_INDEX * this.#parts.table.totals.bytes;
   }
 
   #nextWork({ fits, pinnedBelow }: Room): Work {
@@ -446,6 +454,7 @@ export class Collector {
    */
   async #collect(victim: Segment): Promise<Evacuated | undefined> {
     const { checkpointed, checkpoint } = this.#parts;
+    if (this.#hasSmallValues()) this.#index.expect(2 * victim.liveBytes);
     while (victim.number >= checkpointed()) await checkpoint();
     const { bytes, liveBytes } = victim;
     const garbageBytes = bytes - this.#keptBytes(victim);

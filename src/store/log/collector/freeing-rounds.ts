@@ -7,8 +7,10 @@ const LIMITED_BELOW = 1.5;
 const ROUND_SHARE = 1 / 4;
 /** A byte of a batch goes to the log and to the index. */
 const DISK_BYTES = 2;
+/** A queued change may write its key this often: with two index entries, to the log and to the index. */
+const QUEUED_COPIES = 8;
 /**
- * The shares of the working room that upkeep leaves free. While a backup pins segments, upkeep may
+ * The shares of the working room that upkeep leaves free, besides the index's room. While a backup pins segments, upkeep may
  * free nothing, so it leaves the collector the room to begin when the backup is gone.
  */
 const LEFT_SHARE = { usual: 1 / 16, pinned: 1 / 2 };
@@ -17,6 +19,8 @@ interface FreeingRoundsParts {
   readonly table: Pick<SegmentTable, 'totals'>;
   /** Bytes written to the log and to the index since startup. */
   readonly writtenBytes: () => number;
+  /** The room that a compaction of the index needs. */
+  readonly indexBytes: () => number;
   readonly reserveBytes: number;
 }
 
@@ -30,7 +34,7 @@ interface FreeingRoundsParts {
  */
 export class FreeingRounds {
   readonly #parts: FreeingRoundsParts;
-  #measured = { freeBytes: Infinity, atWritten: 0, indexBytes: 0, isPinned: false };
+  #measured = { freeBytes: Infinity, atWritten: 0, isPinned: false };
   /** What upkeep has taken, and the collector has not won back. */
   #takenBytes = 0;
 
@@ -51,6 +55,12 @@ export class FreeingRounds {
     return this.#takenBytes > ROUND_SHARE * freeBytes || this.isExhausted;
   }
 
+  /** Whether upkeep may add to a queue of changes that are not written yet. */
+  admits(queuedBytes: number): boolean {
+    if (this.freeBytes >= LIMITED_BELOW * this.#parts.reserveBytes) return true;
+    return !this.isSpent && !this.#lacks(LEFT_SHARE.usual, QUEUED_COPIES * queuedBytes);
+  }
+
   /** Whether even a new round would have no room. Only other files, deletes or a backup's links lead here. */
   get isExhausted(): boolean {
     return this.#lacks(this.#measured.isPinned ? LEFT_SHARE.pinned : LEFT_SHARE.usual);
@@ -61,14 +71,13 @@ export class FreeingRounds {
     return !this.#lacks(LEFT_SHARE.usual);
   }
 
-  #lacks(share: number): boolean {
+  #lacks(share: number, comingBytes = 0): boolean {
     const { table, reserveBytes } = this.#parts;
     const leftBytes = share * workingBytesOf(reserveBytes, table.totals.bytes);
-    return reserveBytes > 0 && this.freeBytes < Math.max(leftBytes, this.#measured.indexBytes);
+    return reserveBytes > 0 && this.freeBytes - comingBytes < leftBytes + this.#parts.indexBytes();
   }
 
-  /** `indexBytes` is the room that a compaction of the index needs. */
-  measured(room: { freeBytes: number; indexBytes: number; isPinned: boolean }): void {
+  measured(room: { freeBytes: number; isPinned: boolean }): void {
     this.#measured = { atWritten: this.#parts.writtenBytes(), ...room };
     if (room.freeBytes >= LIMITED_BELOW * this.#parts.reserveBytes) this.#takenBytes = 0;
   }

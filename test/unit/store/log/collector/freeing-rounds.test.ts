@@ -11,9 +11,10 @@ function roundsWith(room: { freeMib: number; indexMib?: number; isPinned?: boole
   const rounds = new FreeingRounds({
     table: { totals: { bytes: 2 ** 40, liveBytes: 2 ** 40, removalBytes: 0 } },
     writtenBytes: () => writtenBytes,
+    indexBytes: () => indexMib * MIB,
     reserveBytes: RESERVE_BYTES,
   });
-  rounds.measured({ freeBytes: freeMib * MIB, indexBytes: indexMib * MIB, isPinned });
+  rounds.measured({ freeBytes: freeMib * MIB, isPinned });
   const spendMib = (): number => {
     const before = writtenBytes;
     for (; !rounds.isSpent; writtenBytes += MIB) rounds.take(MIB / 2);
@@ -37,7 +38,7 @@ it('a round on a full disk takes at most a quarter of the free space, and goes o
 
 it.each([
   { leftMib: 32, room: {} },
-  { leftMib: 48, room: { indexMib: 48 } },
+  { leftMib: 80, room: { indexMib: 48 } },
   { leftMib: 256, room: { isPinned: true } },
 ])('an idle collector lets upkeep go on, until $leftMib MiB are left', ({ leftMib, room }) => {
   const { rounds, spendMib } = roundsWith({ freeMib: 500, ...room });
@@ -53,7 +54,6 @@ it('the collector may still discard where a backup has stopped the rounds', () =
 it('what upkeep took on a roomy disk does not count against its first round', () => {
   const { rounds } = roundsWith({ freeMib: 10_000 });
   rounds.take(5_000 * MIB);
-  for (const freeMib of [800, 700])
-    rounds.measured({ freeBytes: freeMib * MIB, indexBytes: 0, isPinned: false });
+  for (const freeMib of [800, 700]) rounds.measured({ freeBytes: freeMib * MIB, isPinned: false });
   expect(rounds.isSpent).toBe(false);
 });
