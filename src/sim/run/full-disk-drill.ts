@@ -1,4 +1,5 @@
 import { expected, KvError } from '../../core/errors.js';
+import { STORE_LIMITS } from '../../core/store-limits.js';
 import type { Random } from '../../env/random.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { formatDuration } from '../../stdx/duration.js';
@@ -52,6 +53,8 @@ export class FullDiskDrill {
     await createNamespace(cluster, { name: NAMESPACE, mode: 'lww', defaultLevel: 'all' });
     const disks = cluster.running().map(({ machine }) => machine.disk);
     for (const disk of disks) disk.setFreeBytes(DRILL_RESERVE_BYTES + ROOM_BYTES);
+    // Until their next look, the nodes take their disks to be endless.
+    await scheduler.advance(STORE_LIMITS.diskPollMs);
     await scheduler.settle(this.#fill(client), STEP_MS);
     // The tombstone of a long key is as large as its value.
     const way = pick(this.#shape.keyBytes > 100 ? ['drop'] : ['drop', 'delete'], this.#random);
