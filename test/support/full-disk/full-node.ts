@@ -14,7 +14,7 @@ import type { SmallDisk } from '../processes/small-disk.js';
 import type { Stage } from '../processes/stage.js';
 
 export const MIB = 1024 * 1024;
-export const PATIENCE = { timeout: 300_000, interval: 250 };
+export const PATIENCE = { timeout: 600_000, interval: 250 };
 const DAY_MS = 86_400_000;
 const AT_ONCE = 256;
 

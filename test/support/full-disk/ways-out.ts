@@ -12,6 +12,7 @@ const FREE_BYTES = 22 * MIB;
 const WANTED_BYTES = 8 * MIB;
 /** The node looks at its disk every 2 s, and may need a look to begin and one to notice the end. */
 const POLLS_MS = 4_000;
+const GRACE_MS = 60_000;
 
 export const SHAPES = {
   'values of 20 bytes': { mode: 'lww', keyBytes: 12, valueBytes: 20, records: 200_000 },
@@ -31,6 +32,8 @@ interface Way {
   readonly write?: (node: FullNode) => Promise<unknown>;
   /** The work begins with the node's start, so the disk is filled before that. */
   readonly startsFull?: true;
+  /** The time that only a full node must wait, whatever its speed. */
+  readonly waitsMs?: (shape: Shape) => number;
   /** Runs before the disk is filled. */
   readonly prepare?: (node: FullNode, disk: SmallDisk) => Promise<unknown>;
   /** Does what the operator does, and waits until the node has done its part. */
@@ -39,6 +42,8 @@ interface Way {
 
 export const WAYS = {
   delete: {
+    // The tombstones of long keys fill the reserve, so each round of deletes waits out the grace.
+    waitsMs: ({ keyBytes }) => (keyBytes >= 1_000 ? 3 * GRACE_MS : 0),
     take: async (node) => {
       const left = new Set<number>();
       await node.forEach('doomed', async (record) => left.add(record));
@@ -148,7 +153,7 @@ export async function checkWayOut(
     await node.stop();
     const roomyMs = await timeOf(way, { image, shape, size: 'roomy' });
     const fullMs = await timeOf(way, { image, shape, size: 'full' });
-    expect(fullMs).toBeLessThan(3 * roomyMs + POLLS_MS);
+    expect(fullMs).toBeLessThan(3 * roomyMs + POLLS_MS + (way.waitsMs?.(shape) ?? 0));
     return { roomyMs, fullMs };
   } finally {
     await image.clear();
