@@ -43,7 +43,7 @@ const REFRESH_MS = { min: 500, max: 8_000 };
 const RESERVE_BYTES_PER_MS = 1024 * 1024;
 const SOONEST_REFRESH_MS = 20;
 /** A reserve of fewer tables has room for only one compaction at a time. */
-const ROOMY_TABLES = 32;
+const ROOMY_TABLES = 40;
 /** The shortest time between two compactions that iterations cause. */
 const PURGE_EVERY_MS = 60_000;
 /** A flush starts at this share of the write buffer, before LevelDB would start its own. */
