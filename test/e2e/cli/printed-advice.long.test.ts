@@ -85,6 +85,16 @@ const COMMAND = /^(?:try: | {5})?((?:npx )?kv .*)$/;
 /** A failed handshake is explained in one line, because programs and peers log only the message. */
 const ONE_LINE = /^(?:rpc\/handshake-problem|core\/security\/tls-required|core\/caller-advice)\.ts/;
 
+/** Texts that are one line by design and must name a command: alerts, jobs, plans, refusals. */
+const NAMES_A_COMMAND = [
+  'core/alert-codes.ts',
+  'wording/cleanup-job.ts',
+  'wording/plan-text.ts',
+  'cli/rebalance/join-progress.ts',
+  'core/rebalance/staged-refusal.ts',
+  'node/rebalance/request-refusals.ts',
+];
+
 const lines = readdirSync(`${root}src`, { recursive: true, encoding: 'utf8' })
   // Skip generated code and the dashboard's confirmation prompts, which contain no advice.
   .filter((file) => /\.tsx?$/.test(file) && !/^generated|^tui\/operations\/act\.ts/.test(file))
@@ -117,6 +127,8 @@ describe('printed advice', () => {
       const [, first = '', second = ''] = /\bkv ([a-z]+)(?: ([a-z]+))?/.exec(line) ?? [];
       return !COMMAND.test(line) && (ids.has(`${first}:${second}`) || ids.has(first));
     });
-    expect(within).toEqual([]);
+    // One sentence in each of these files, and no other.
+    const files = within.map(({ place }) => place.replace(/:.*/, ''));
+    expect(files.sort()).toEqual([...NAMES_A_COMMAND].sort());
   });
 });
