@@ -79,7 +79,7 @@ A change that could lose or revive data is refused. The hint window must stay sh
               throw explainMissingMethod(error, described.name, 'settings');
             });
         if (!Object.keys(DELETED).some((name) => name in values)) return await send(dryRun);
-        // Check first, so that nobody is warned of a change that is then refused.
+        // A dry run comes first: a refused change needs no warning.
         const tried = await send(true);
         await warnOfLosses(this, tried.settings.flatMap(lossOf), flags);
         return dryRun ? tried : await send(false);

@@ -30,7 +30,7 @@ export interface UnownedRangeSearch {
 export interface Leftovers {
   readonly namespace: number;
   readonly runs: readonly SlotRun[];
-  /** Estimates of their records, and of those that are no tombstones. */
+  /** Both are estimates. `records` includes tombstones; `keys` does not. */
   readonly records: number;
   readonly keys: number;
 }

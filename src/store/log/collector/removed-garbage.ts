@@ -79,8 +79,8 @@ export class RemovedGarbage {
   }
 
   /**
-   * Says how much of a group lies in segments that are worth rewriting. The records that are still
-   * to be removed count in the segments of those that were, or else in all alike.
+   * Says how much of a group lies in segments that are worth rewriting. Records not yet removed are
+   * assumed to lie where the removed ones did. If none was removed, they are spread evenly.
    */
   outlook(id: RemovalGroup, unremovedBytes: number): GarbageOutlook {
     const group = this.#groups.get(id);
