@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { BENCHMARKS, fileOf } from './benchmarks.js';
+import { BENCHMARKS, fileOf, nodeArgsOf } from './benchmarks.js';
 
 /**
  * `npm run bench -- cluster store --json` runs the named benchmarks in order, and passes them the
@@ -27,10 +27,8 @@ if (unknown.length > 0) {
 // Ctrl-C reaches the benchmark too. Wait for it, because it may still report and clean up.
 process.on('SIGINT', () => process.exit(130));
 for (const name of named.length > 0 ? named : DEFAULTS) {
-  const file = fileOf(name);
-  const { status, signal } = spawnSync(process.execPath, ['--import', 'tsx', file, ...options], {
-    stdio: 'inherit',
-  });
+  const args = [...nodeArgsOf(name), fileOf(name), ...options];
+  const { status, signal } = spawnSync(process.execPath, args, { stdio: 'inherit' });
   if (signal === 'SIGINT' || status === 130) process.exit(130);
   if (status !== 0) process.exitCode = status === 2 ? 2 : 1;
 }

@@ -6,7 +6,7 @@ import { delimiter, join, resolve } from 'node:path';
 import { ROOT } from '../../test/support/processes/staged-process.js';
 import { findCassandra } from '../requests/peers/cassandra.js';
 import { defaultEnvironment } from '../support/real-cluster.js';
-import { fileOf } from '../benchmarks.js';
+import { fileOf, nodeArgsOf } from '../benchmarks.js';
 import type { Figure } from './plan.js';
 import { outcomeOf, type Conditions, type Run } from './results.js';
 
@@ -79,8 +79,7 @@ export async function measure(
   const child = spawn(
     process.execPath,
     [
-      '--import',
-      'tsx',
+      ...nodeArgsOf(name),
       '--import',
       './bench/release/exit-on-signal.ts',
       fileOf(name),

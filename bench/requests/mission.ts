@@ -5,6 +5,6 @@ import { runCases } from './mission/cases.js';
  * with those of a floor. docs/internals/benchmarking.md has the method and all options.
  *
  *     npm run bench -- mission [--share 1] [--minutes 10] [--build DIR] [--json]
- *       [--case steady,idle,disk,repair,backup,collection,tls,restart,search,scan,join,decommission]
+ *       [--case steady,default-heap,idle,disk,repair,backup,collection,tls,restart,search,scan,join,decommission]
  */
 await runCases(process.argv.slice(2), { nodes: 3 });

@@ -1,6 +1,5 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { ROOMY_HEAP } from '../support/roomy-heap.js';
 import { runCases } from './mission/cases.js';
 import { needProgram } from './peers/contender.js';
 
@@ -39,7 +38,6 @@ needProgram('taskset', 'install util-linux');
 const [nodeCore, clientCore] = twoCores();
 await runCases([...DEFAULTS.split(' '), ...process.argv.slice(2)], {
   nodes: 1,
-  clientArgs: [ROOMY_HEAP],
   // A node must start pinned, because it sizes its thread pool by its cores.
   prepare: (role) => pinTo(role === 'nodes' ? nodeCore : clientCore),
 });

@@ -1,12 +1,10 @@
 import { parseArgs } from 'node:util';
-import { setFlagsFromString } from 'node:v8';
 import { medianOf } from '../../src/stdx/median.js';
 import { closedLoop, type Round } from '../support/closed-loop.js';
 import { DataSet } from '../support/data-set.js';
 import { positiveOf, sizeOf } from '../support/flags.js';
 import { startRealCluster } from '../support/real-cluster.js';
 import { printReport } from '../support/report.js';
-import { ROOMY_HEAP } from '../support/roomy-heap.js';
 import { curveInTurns, lastQuickOf, roundAt } from './rate-curve.js';
 
 /**
@@ -67,7 +65,6 @@ async function measure(valueBytes: number) {
   }
 }
 
-setFlagsFromString(ROOMY_HEAP);
 const [points, rows] = [[] as object[], [] as object[]];
 for (const bytes of sizes) {
   const size = bytes % 1000 === 0 ? `${bytes / 1000}KB` : `${bytes}B`;

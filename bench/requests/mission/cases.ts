@@ -29,6 +29,14 @@ const steady: Case = async (stage) => ({
   rounds: await roundsOf(stage, stage.options.rounds, (run) => run(stage.options.roundMs)),
 });
 
+/** What a small program sees if it is started without the heap flag. */
+const defaultHeap: Case = async (stage) => {
+  const client = await startClient(stage.clientSetup, []);
+  const own = { ...stage, kv: { ...stage.kv, client } };
+  await warmUp(own);
+  return await steady(own).finally(() => client.kill());
+};
+
 const idle: Case = async (stage) => {
   const { repeats, idleMs, floorMs } = stage.options;
   const rounds: Round[] = [];
@@ -70,7 +78,7 @@ const search: Case = async ({ kv, floor, options }) => {
 
 /** The cases that share a cluster. Those that leave garbage, a cold node or differences run last. */
 const GROUPS: readonly Readonly<Record<string, Case>>[] = [
-  { steady, idle, search, scan, backup, collection, restart, repair },
+  { steady, 'default-heap': defaultHeap, idle, search, scan, backup, collection, restart, repair },
   { join: joining, decommission },
   { disk },
   { tls: steady },
@@ -79,7 +87,7 @@ const GROUPS: readonly Readonly<Record<string, Case>>[] = [
 async function runGroup(
   cases: ReadonlyMap<string, Case>,
   options: Options,
-  { nodes, clientArgs, prepare, floor }: Layout & { readonly floor: Side | undefined },
+  { nodes, prepare, floor }: Layout & { readonly floor: Side | undefined },
 ): Promise<void> {
   const { keys, valueBytes, build, connections, json } = options;
   const isCold = cases.has('disk');
@@ -96,9 +104,11 @@ async function runGroup(
   await data.load(admin);
   const tls = loadTls(devLogin(cluster.directoryOf('')));
   const store = { build, connections, options: { endpoints: cluster.endpoints, tls } };
-  const client = await startClient({ keys, valueBytes, isCold, store }, clientArgs);
+  const clientSetup = { keys, valueBytes, isCold, store };
+  const client = await startClient(clientSetup);
   const probe = options.hasOwnCore ? await probeOwnCore(cluster) : undefined;
-  const stage = { options, cluster, admin, data, floor, kv: { servers: cluster, client, probe } };
+  const kv = { servers: cluster, client, probe };
+  const stage = { options, cluster, admin, data, floor, kv, clientSetup };
   if (!isCold) await warmUp(stage);
   let base: Result | undefined;
   for (const [name, run] of cases) {

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { buildSync } from 'esbuild';
+import { ROOMY_HEAP } from '../../support/roomy-heap.js';
 import type { ClientSetup } from './client.js';
 import type { Options } from './options.js';
 
@@ -34,7 +35,7 @@ function bundled(name: string): string {
 
 export async function startClient(
   setup: ClientSetup,
-  execArgv: string[] = [],
+  execArgv = [ROOMY_HEAP],
 ): Promise<ChildProcess> {
   const client = fork(bundled('client'), { execArgv, serialization: 'advanced' });
   await answer(client, setup);
@@ -42,15 +43,13 @@ export async function startClient(
 }
 
 export async function startProbe(port: number): Promise<ChildProcess> {
-  const probe = fork(bundled('probe'), { execArgv: [], serialization: 'advanced' });
+  const probe = fork(bundled('probe'), { execArgv: [ROOMY_HEAP], serialization: 'advanced' });
   await answer(probe, port);
   return probe;
 }
 
 export interface Layout {
   readonly nodes: number;
-  /** Node.js options for kv's client. */
-  readonly clientArgs?: string[];
   /** Called before the processes of a role start. */
   readonly prepare?: (role: 'nodes' | 'client') => void;
 }
@@ -71,10 +70,10 @@ export async function startFloor(
   const links = Array.from({ length: connections }, () => ports).flat();
   return {
     servers: { pids: nodes.flatMap(({ pid }) => pid ?? []) },
-    client: await startClient(
-      { keys: FLOOR_KEYS, valueBytes, store: { ports: links } },
-      FLOOR_ARGS,
-    ),
+    client: await startClient({ keys: FLOOR_KEYS, valueBytes, store: { ports: links } }, [
+      ROOMY_HEAP,
+      ...FLOOR_ARGS,
+    ]),
   };
 }
 

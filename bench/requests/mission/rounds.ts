@@ -5,7 +5,7 @@ import type { AdminCalls } from '../../../src/core/admin-calls.js';
 import type { DataSet } from '../../support/data-set.js';
 import type { RealCluster } from '../../support/real-cluster.js';
 import { coreWaitSeconds, cpuSeconds, diskReadBytes, stealMeter } from '../../support/usage.js';
-import type { Load, LoadResult } from './client.js';
+import type { ClientSetup, Load, LoadResult } from './client.js';
 import { counts, type Conditions } from './counting.js';
 import type { Options } from './options.js';
 import { answer, type Side } from './processes.js';
@@ -19,6 +19,7 @@ export interface Stage {
   readonly admin: KvClient;
   readonly data: DataSet;
   readonly kv: Side;
+  readonly clientSetup: ClientSetup;
   readonly floor: Side | undefined;
 }
 
