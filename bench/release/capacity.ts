@@ -1,7 +1,9 @@
 import { GOAL_P99_MS } from '../../src/cli/bench/rate-search.js';
-import { casesOf } from './headlines.js';
+import { casesOf, isMeasured, type MeasuredCase } from './cases.js';
 import { lifeOf } from './large-node.js';
 import {
+  buildOf,
+  builds,
   count,
   duration,
   failures,
@@ -12,7 +14,8 @@ import {
   table,
   text,
 } from './markdown.js';
-import { finished, rowsWith, rowWith, type Results } from './results.js';
+import { factors, heldShares, loadOf } from './one-node.js';
+import { finished, NotMeasured, rowsWith, rowWith, type Results } from './results.js';
 
 /** The worked example of docs/operating/capacity.md, counted over all replicas. */
 const EXAMPLE = { bytes: 3e15, records: 3e11, writes: 300_000, reads: 1_000_000 };
@@ -38,16 +41,27 @@ const SEGMENT_BYTES = 256 * 2 ** 20;
 const REMOVAL_BYTES = [182e9, 420e9];
 
 /** The passages that are computed from the figures. */
-export const CAPACITY = { machines: () => count(MACHINES), rates, sizes, nodes, times };
+export const CAPACITY = {
+  machines: () => count(MACHINES),
+  held,
+  rates,
+  sizes,
+  nodes,
+  times,
+  'small-times': smallTimes,
+};
 
-/** The writes and reads a second that one node served as a replica, or zeros if it missed the target. */
-function ratesOf(results: Results): readonly [writes: number, reads: number] {
-  const run = finished(results, 'core');
-  const load = rowWith(run, 'writes');
-  const p99s = casesOf(results, 'core')[0]?.p99s ?? [];
-  const isQuick = p99s.length > 0 && Math.max(...p99s) < GOAL_P99_MS;
-  const isHeld = isQuick && number(rowWith(run, 'rounds', 'all').failed) === 0;
-  return isHeld ? [number(load.writes), number(load.reads)] : [0, 0];
+/** The search on the fastest processor. @throws NotMeasured */
+function heldOf(results: Results): MeasuredCase {
+  const [fastest] = heldShares(results);
+  if (fastest === undefined) throw new NotMeasured('core');
+  return fastest;
+}
+
+function held(results: Results): string {
+  const one = heldOf(results);
+  const rate = `**${loadOf(one.report)}**, with ${buildOf(one.run)} (M).`;
+  return [rate, ...factors(results, one)].join('\n');
 }
 
 function rates(results: Results): string {
@@ -69,8 +83,10 @@ function rates(results: Results): string {
     ...cells(size, 'highest'),
   ]);
   return paragraphs(
-    'These are operations a second, with five quorum reads for each write, in the median of five short rounds. The three nodes shared two cores with their client, which had a [larger heap](../reference/client.md#garbage-collection).',
-    table('Values: | Rate with a p99 below 10 ms: | Its p99: | Highest rate: | Its p99:', rows),
+    table(
+      'Values: | Operations/s below 10 ms: | Its p99: | Highest operations/s: | Its p99:',
+      rows,
+    ),
     `${failures(
       rowsWith(run, 'failed')
         .filter(({ load }) => load !== 'quick')
@@ -85,15 +101,16 @@ function memoryGBFor(records: number): number {
 }
 
 function sizes(results: Results): string {
-  const [writes, reads] = ratesOf(results);
+  const [one] = heldShares(results);
   const rows = SIZES.map(({ data, bytes, disk, diskBytes }) => {
     const machines = Math.max(3, Math.ceil((3 * bytes) / DISK_SHARE / diskBytes));
     const memoryGB = memoryGBFor((3 * bytes) / VALUE_BYTES / machines);
     // A write reaches three replicas, and a quorum read two.
-    const load = [(machines * writes) / 3, (machines * reads) / 2];
-    const shown = load.map((rate) =>
-      rate === 0 ? 'not known' : count(Number(rate.toPrecision(2))),
-    );
+    const load = one && [number(one.report.writes) / 3, number(one.report.reads) / 2];
+    const shown = load?.map((rate) => count(Number((machines * rate).toPrecision(2)))) ?? [
+      'unknown',
+      'unknown',
+    ];
     return [data, count(machines), disk, `${memoryGB} GB`, ...shown];
   });
   return table(
@@ -102,18 +119,13 @@ function sizes(results: Results): string {
   );
 }
 
-/** The nodes that serve the example's load, or undefined if the measured one missed the target. */
-function nodesNeeded(results: Results): number | undefined {
-  const [writes, reads] = ratesOf(results);
-  if (writes === 0) return undefined;
-  return Math.ceil(Math.max(EXAMPLE.writes / writes, EXAMPLE.reads / reads));
-}
-
 function nodes(results: Results): string {
-  const [writes, reads] = ratesOf(results);
-  const needed = nodesNeeded(results);
-  if (needed === undefined)
-    return 'The measured node did not hold its rate with a p99 below 10 ms, so the number of nodes for this load is not known.';
+  const load = heldShares(results)[0]?.report;
+  if (load === undefined)
+    return "One node's rate was not measured yet, so the number of nodes for this load is not known.";
+  const needed = Math.ceil(
+    Math.max(EXAMPLE.writes / number(load.writes), EXAMPLE.reads / number(load.reads)),
+  );
   const perMachine = Math.ceil(needed / MACHINES);
   const members = perMachine * MACHINES;
   const records = EXAMPLE.records / members;
@@ -121,7 +133,7 @@ function nodes(results: Results): string {
   const files = EXAMPLE.bytes / members / SEGMENT_BYTES + TABLES;
   const descriptors = 1_000 * Math.ceil((files + 8 * members) / 1_000);
   return paragraphs(
-    `One node held ${count(writes)} writes and ${count(reads)} reads a second (M), so that load needs ${count(needed)} nodes. Spread evenly over the machines, they make this cluster (C):`,
+    `At [one node's rate](#common-sizes), that load needs ${count(needed)} nodes. Spread evenly over the machines, they make this cluster (C):`,
     table(
       'Machines: | Nodes a machine: | Cores a machine: | Nodes: | Memory a node, GB: | Descriptors a node:',
       [[MACHINES, perMachine, 2 * perMachine, members, memoryGB, descriptors].map(count)],
@@ -133,55 +145,65 @@ function nodes(results: Results): string {
   );
 }
 
+const TIME_HEADINGS = 'Task | Rate of a node (M) | One node a machine | Four nodes a machine';
+const DETAILS = '../internals/benchmarking.md';
+
+function timeRow(task: string, rate: string, seconds: number): readonly string[] {
+  return [task, rate, duration(seconds), duration(seconds / 4)];
+}
+
 function times(results: Results): string {
-  const moved = 1e6 * number(rowWith(finished(results, 'refill'), 'build', 'this').mbPerSecond);
-  const restore = finished(results, 'restore');
+  const [refill, restore] = [finished(results, 'refill'), finished(results, 'restore')];
+  const moved = 1e6 * number(rowWith(refill, 'build', 'this').mbPerSecond);
   // Each of the three nodes stores every key.
   const restored = number(rowWith(restore, 'way', 'kv restore')['keys/s']);
-  const life = lifeOf(results);
-  const row = (task: string, rate: string, seconds: number) => [
-    task,
-    rate,
-    duration(seconds),
-    duration(seconds / 4),
-  ];
-  const byNode = (task: string, field: string) => {
-    const secondsPerGB = number(rowWith(restore, 'way', 'by node')[field]);
-    const rate = `[${secondsPerGB} CPU seconds a GB](../benchmarks.md#backup-and-restore)`;
-    return row(task, rate, (secondsPerGB * MACHINE.bytes) / 1e9);
-  };
-  const small = (task: string, step: string, recordsOf: string) => {
-    const rate = number(life(recordsOf, 'records')) / number(life(step, 'seconds'));
-    const link = `[${count(Number(rate.toPrecision(2)))} records a second](../benchmarks.md#a-large-node)`;
-    return row(task, link, MACHINE.records / rate);
-  };
-  const loaded = casesOf(results, 'plans').flatMap(({ name, report }) => {
-    if (name !== 'join' || report === undefined) return [];
+  const secondsPerGB = number(rowWith(restore, 'way', 'by node')['load s/GB']);
+  const joins = casesOf(results, 'plans')
+    .filter(isMeasured)
+    .filter(({ name }) => name === 'join');
+  const loaded = joins.map(({ report }) => {
     const rate = number(report.workMBPerSecond);
     const link = `[${rounded(rate)} MB/s](../benchmarks.md#during-other-work)`;
-    return [row('The same, under the design load', link, MACHINE.bytes / 1e6 / rate)];
+    return timeRow('The same, under the design load', link, MACHINE.bytes / 1e6 / rate);
   });
   const removal = REMOVAL_BYTES.map((bytes) => duration(bytes / moved)).join(' to ');
   return paragraphs(
-    table('Task | Rate of a node (M) | One node a machine | Four nodes a machine', [
-      row(
-        'Join or replace a machine, without clients',
-        `[${rounded(moved / 1e6)} MB/s](../benchmarks.md#filling-an-empty-node)`,
+    table(TIME_HEADINGS, [
+      timeRow(
+        'Join or replace a machine',
+        `[${rounded(moved / 1e6)} MB/s](${DETAILS}#moving-data)`,
         MACHINE.bytes / moved,
       ),
       ...loaded,
-      small('Move a billion small values', 'join', 'join'),
-      small('Clean them up, beside clients', 'cleanup', 'join'),
-      small('Drop a billion small values', 'drop', 'rebuild'),
-      byNode('Restore by node, on one core', 'load s/GB'),
-      byNode('The same, if only the main thread limits it', 'main thread s/GB'),
-      row(
+      timeRow(
+        'Restore by node, on one core',
+        `[${secondsPerGB} CPU seconds a GB](${DETAILS}#backup-and-restore)`,
+        (secondsPerGB * MACHINE.bytes) / 1e9,
+      ),
+      timeRow(
         '`kv restore` from a directory',
-        `[${count(restored)} records a second](../benchmarks.md#backup-and-restore)`,
+        `[${count(restored)} records a second](${DETAILS}#backup-and-restore)`,
         MACHINE.records / restored,
       ),
-      small('Rebuild a whole index', 'rebuild', 'rebuild'),
     ]),
+    builds([refill, restore, ...joins.map(({ run }) => run)]),
     `Removing a dead machine with four nodes takes ${removal}. That assumes three racks, and that [the node which receives most](../reference/capacity.md#racks-and-vnodes) does so as fast as in a join.`,
+  );
+}
+
+function smallTimes(results: Results): string {
+  const life = lifeOf(results);
+  const row = (task: string, step: string, recordsOf: string) => {
+    const rate = number(life(recordsOf, 'records')) / number(life(step, 'seconds'));
+    return timeRow(task, `${count(Number(rate.toPrecision(2)))} records/s`, MACHINE.records / rate);
+  };
+  return paragraphs(
+    table(TIME_HEADINGS, [
+      row('Move them', 'join', 'join'),
+      row('Clean up, beside clients', 'cleanup', 'join'),
+      row('Drop them', 'drop', 'rebuild'),
+      row('Rebuild their index', 'rebuild', 'rebuild'),
+    ]),
+    builds([finished(results, 'life')]),
   );
 }

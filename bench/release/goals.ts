@@ -1,8 +1,21 @@
 import { GOAL_P99_MS } from '../../src/cli/bench/rate-search.js';
 import { MACHINES } from './capacity.js';
-import { availabilityOf, casesOf, p99sOf, steadyBeforeWork } from './headlines.js';
+import { casesOf, highestOf, isMeasured, p99sOf, type Case } from './cases.js';
+import { churnRuns } from './churn.js';
+import { availabilityOf, soakOf } from './headlines.js';
 import { lifeOf } from './large-node.js';
-import { count, number, paragraphs, rounded, table, text } from './markdown.js';
+import {
+  builds,
+  count,
+  listOf,
+  NOT_MEASURED,
+  number,
+  paragraphs,
+  rounded,
+  table,
+  text,
+} from './markdown.js';
+import { heldShares, loadOf, nodeWork } from './one-node.js';
 import { finished, rowsWith, rowWith, type Results } from './results.js';
 
 const NOT_SHOWN = 'not shown';
@@ -19,7 +32,8 @@ export function goals(results: Results): string {
   const wrongKeys = `${count(total.wrongKeys)} of ${count(total.keys)} keys`;
   const isRight = verdictOf(number(total.wrongKeys) === 0);
   const rows = [
-    ['99 % of reads and writes take under 10 ms', ...latency(results)],
+    ['99 % of reads and writes take under 10 ms', ...inOrdinaryService(results)],
+    ['The same during background work', ...duringWork(results)],
     [
       '99.999 % of calls succeed',
       `${tally} during upgrades, crashes and network faults`,
@@ -39,57 +53,112 @@ export function goals(results: Results): string {
     ],
     [
       '100,000 writes and 500,000 reads a second on 1 PB',
-      `Not run. It would need about [${count(MACHINES)} machines](docs/operating/capacity.md#a-petabyte)`,
+      `Not run. The disk space alone would need [${count(MACHINES)} machines](docs/operating/capacity.md#a-petabyte)`,
       NOT_SHOWN,
     ],
   ];
-  return paragraphs(table('Goal | Measured | Met', rows), besideEtcd(results));
+  const [kv, etcd] = [cpuOf(results, 'kv'), cpuOf(results, 'etcd')];
+  return paragraphs(
+    table('Goal | Measured | Met', rows),
+    `A write of 10 KB takes ${kv.put} µs of the nodes' CPU time at full load, and a read ${kv.get} µs. [etcd](docs/benchmarks.md#compared-with-other-stores) takes ${etcd.put} and ${etcd.get}.`,
+  );
+}
+
+/** The table with which the benchmarks open. */
+export function summary(results: Results): string {
+  const [steady, [held], work] = [fastestSteady(results), heldShares(results), nodeWork(results)];
+  const [availability, churns] = [availabilityOf(results), churnRuns(results)];
+  const purges = churns.map((run) => rowWith(run, 'purgedKeys'));
+  const purgeSeconds = Math.max(...purges.map((row) => number(row.longestSeconds)));
+  const isPurged = purges.every((row) => number(row.purgedKeys) > 0);
+  const [fromMemory, duringNodeWork] = [highestOf(steady), highestOf(work)];
+  const rows = [
+    [
+      '[p99 of three nodes on two cores](#10-kb-values-at-a-steady-rate)',
+      fromMemory !== undefined && msOf(fromMemory),
+    ],
+    [
+      '[Rate of one node with a p99 below 10 ms](#one-node-on-one-core)',
+      held && loadOf(held.report),
+    ],
+    [
+      '[p99 of one node during background work](#one-node-on-one-core)',
+      duringNodeWork !== undefined && `Up to ${msOf(duringNodeWork)}`,
+    ],
+    ['[Availability during faults](#availability)', availability.tally],
+    [
+      '[Time until an expired key is gone](#keys-that-expire)',
+      purges.length > 0 &&
+        `${isPurged ? 'At most' : 'Over'} ${count(purgeSeconds)} s, with a short hint window`,
+    ],
+    [
+      '[CPU time for a write of 10 KB](#compared-with-other-stores)',
+      `${cpuOf(results, 'kv').put} µs; etcd takes ${cpuOf(results, 'etcd').put}`,
+    ],
+  ] as const;
+  const runs = [steady[0]?.run, held?.run, availability.run, ...churns, results.peers];
+  return paragraphs(
+    table(
+      'What | Result',
+      rows.map(([what, result]) => [what, result || NOT_MEASURED]),
+    ),
+    builds(runs.flatMap((run) => run ?? [])),
+  );
+}
+
+/** `steady` on the processor whose floor took the least CPU time, or nothing. */
+function fastestSteady(results: Results): readonly Case[] {
+  return casesOf(results, 'steady')
+    .filter(isMeasured)
+    .sort((a, b) => number(a.report.floorUs) - number(b.report.floorUs))
+    .slice(0, 1);
 }
 
 /** One high figure is a miss, but the goal is met only if every case has a result. */
-function latency(results: Results): [measured: string, met: string] {
-  const steady = [casesOf(results, 'steady')[0], steadyBeforeWork(results)];
-  const variants = results.variants === undefined ? [] : casesOf(results, 'variants');
-  const disk = variants.find(({ name }) => name === 'disk');
-  const work = casesOf(results, 'work', 'plans').filter(({ name }) => name !== 'restart');
-  const fromMemory = highest(steady.flatMap((one) => one?.p99s ?? []));
-  const fromDisk = highest(disk?.p99s ?? []);
-  const withTls = highest(variants.find(({ name }) => name === 'tls')?.p99s ?? []);
-  const duringWork = highest([...work.flatMap(({ p99s }) => p99s), ...soakP99s(results)]);
-  const floor = disk?.report && highest(p99sOf(disk.report, 'floor'));
-  const isFloorSlow = floor !== undefined && floor >= GOAL_P99_MS;
-  const measured = [
-    `${msOf(fromMemory)} from memory`,
-    `${msOf(fromDisk)} from disk${isFloorSlow ? `, where a bare Node.js server took ${msOf(floor)}` : ''}`,
-    `${msOf(withTls)} with TLS`,
-    `Up to ${msOf(duringWork)} during repairs, backups and joins`,
-  ].join('. ');
-  const all = [fromMemory, fromDisk, withTls, duringWork];
-  if (all.some((p99) => p99 !== undefined && p99 >= GOAL_P99_MS))
-    return [measured, verdictOf(false)];
-  const isWhole = !all.includes(undefined) && work.every(({ report }) => report !== undefined);
-  return [measured, isWhole ? verdictOf(true) : NOT_SHOWN];
+function verdictOn(p99s: readonly (number | undefined)[]): string {
+  if (p99s.some((p99) => p99 !== undefined && p99 >= GOAL_P99_MS)) return verdictOf(false);
+  return p99s.includes(undefined) ? NOT_SHOWN : verdictOf(true);
 }
 
-function highest(p99s: readonly number[]): number | undefined {
-  return p99s.length === 0 ? undefined : Math.max(...p99s);
+function inOrdinaryService(results: Results): [measured: string, met: string] {
+  const variants = casesOf(results, 'variants');
+  const [disk, tls] = ['disk', 'tls'].map((one) => variants.find(({ name }) => name === one));
+  const p99s = [fastestSteady(results), disk ? [disk] : [], tls ? [tls] : []].map(highestOf);
+  const floor = disk?.report && Math.max(...p99sOf(disk.report, 'floor'));
+  const isFloorSlow = floor !== undefined && floor >= GOAL_P99_MS;
+  const measured = listOf([
+    `${msOf(p99s[0])} from memory`,
+    `${msOf(p99s[1])} from disk${isFloorSlow ? ` (a bare Node.js server took ${msOf(floor)})` : ''}`,
+    `${msOf(p99s[2])} with TLS`,
+  ]);
+  return [`When three nodes and their client shared two cores: ${measured}`, verdictOn(p99s)];
+}
+
+function duringWork(results: Results): [measured: string, met: string] {
+  const own = nodeWork(results);
+  const plans = casesOf(results, 'work', 'plans').filter(({ name }) => name !== 'restart');
+  const shared = [...plans, soakOf(results)];
+  const upTo = (p99: number | undefined) =>
+    p99 === undefined ? 'not measured yet' : `up to ${msOf(p99)}`;
+  const measured = [
+    `Backups, compactions, drops and expiry on a node with its own core: ${upTo(highestOf(own))}`,
+    `Repairs, backups and joins when up to four nodes and their client shared two cores: ${upTo(highestOf(shared))}`,
+  ].join('. ');
+  const verdictOnAll = (cases: readonly Pick<Case, 'p99s'>[]) =>
+    verdictOn(cases.map((one) => highestOf([one])));
+  const met = verdictOnAll([...own, ...shared]);
+  const needsOwnCore = met === verdictOf(false) && verdictOnAll(own) === verdictOf(true);
+  return [measured, needsOwnCore ? '**not on shared cores**' : met];
 }
 
 function msOf(p99: number | undefined): string {
-  return p99 === undefined ? 'No result' : `${rounded(p99)} ms`;
+  return p99 === undefined ? 'no result' : `${rounded(p99)} ms`;
 }
 
-function soakP99s(results: Results): readonly number[] {
-  const total = rowWith(finished(results, 'soak'), 'verdict');
-  return [total.lastHalfWriteP99Ms, total.lastHalfReadP99Ms].map(number);
-}
-
-function besideEtcd(results: Results): string {
-  const rows = rowsWith(finished(results, 'peers'), 'case');
-  const usOf = (store: string, kind: string): string =>
-    count(
-      rows.find((row) => row.store === store && text(row.case).startsWith(`${kind} 10 KB`))
-        ?.nodesCpuUs,
-    );
-  return `A write of 10 KB takes ${usOf('kv', 'put')} µs of the nodes' CPU time at full load, and a read ${usOf('kv', 'get')} µs. [etcd](docs/benchmarks.md#compared-with-other-stores) takes ${usOf('etcd', 'put')} and ${usOf('etcd', 'get')}.`;
+/** The servers' CPU time for an operation on 10 KB, in µs. */
+function cpuOf(results: Results, store: string): Readonly<Record<'put' | 'get', string>> {
+  const rows = rowsWith(finished(results, 'peers'), 'case').filter((row) => row.store === store);
+  const usOf = (kind: string): string =>
+    count(rows.find((row) => text(row.case).startsWith(`${kind} 10 KB`))?.nodesCpuUs);
+  return { put: usOf('put'), get: usOf('get') };
 }

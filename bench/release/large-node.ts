@@ -35,7 +35,10 @@ export function largeNode(results: Results): string {
       'Give half to a new node',
       `${time('join')}; the preview said ${time('join', 'seconds by the preview')}. It read ${number(of('join', 'bytes read ÷ the store')).toFixed(2)} times the size of its store`,
     ],
-    ['Clean up that half, beside clients', `${time('cleanup')}, down to ${gb('cleanup')}`],
+    [
+      'Clean up that half, beside clients',
+      `${time('cleanup')}, down to ${gb('cleanup')}. The puts' p99 was ${rounded(of('cleanup', 'put p99 ms'))} ms`,
+    ],
     ['Back up, by hard links', time('backup')],
     ['Rebuild the index of the other half', time('rebuild')],
     [
@@ -46,7 +49,6 @@ export function largeNode(results: Results): string {
   const failed = ['serve', 'cleanup'].map((step) => of(step, 'failed'));
   return paragraphs(
     table('step | result', steps),
-    `During the cleanup, the puts' p99 was ${rounded(of('cleanup', 'put p99 ms'))} ms. In the period that followed, it was ${rounded(of('cleanup', 'put p99 ms at rest'))} ms.`,
     `${failures(failed)} ${source(finished(results, 'life'))}`,
   );
 }

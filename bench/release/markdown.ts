@@ -1,4 +1,6 @@
-import type { Run } from './results.js';
+import { processorOf, type Run } from './results.js';
+
+export const NOT_MEASURED = 'Not measured yet';
 
 /** Reads a field of a report, so that a renamed field fails instead of reaching a page. */
 export function text(field: unknown): string {
@@ -46,12 +48,24 @@ export function paragraphs(...parts: readonly (string | false)[]): string {
   return parts.filter(Boolean).join('\n\n');
 }
 
-export function commandOf({ command }: Run): string {
-  return `\`npm run bench -- ${command}\``;
+export function listOf(items: readonly string[]): string {
+  return new Intl.ListFormat('en-GB').format(new Set(items));
 }
 
-export function source(run: Run): string {
-  return `These figures are from ${commandOf(run)}.`;
+export function buildOf(run: Run): string {
+  return `kv ${run.release} on ${processorOf(run)}`;
+}
+
+/** Names the versions and the processors of a table that sums up other tables. */
+export function builds(runs: readonly Run[]): string {
+  return `Measured with ${listOf(runs.map(buildOf))}.`;
+}
+
+/** Names the version, the processor and the command of each run. */
+export function source(...runs: readonly Run[]): string {
+  const each = [...new Set(runs)].map((run) => `${buildOf(run)}: \`${run.command}\``);
+  if (each.length === 1) return `Measured with ${each.join()}.`;
+  return paragraphs('Measured with:', each.map((line) => `- ${line}`).join('\n'));
 }
 
 /** Says how many operations failed, given their counts. */

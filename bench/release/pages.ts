@@ -1,18 +1,29 @@
 import { asError } from '../../src/stdx/as-error.js';
 import { CAPACITY } from './capacity.js';
-import { goals } from './goals.js';
+import { goals, summary } from './goals.js';
 import { HEADLINES } from './headlines.js';
+import { NOT_MEASURED } from './markdown.js';
+import { ONE_NODE } from './one-node.js';
 import { NotMeasured, type Results } from './results.js';
 import { peersPlot, TABLES } from './tables.js';
 
 type Passage = (results: Results) => string;
 
 const PLOT = 'docs/images/latency.svg';
-export const PAGES = ['README.md', 'docs/benchmarks.md', 'docs/operating/capacity.md', PLOT];
+export const PAGES = [
+  'README.md',
+  'docs/benchmarks.md',
+  'docs/operating/capacity.md',
+  'docs/reference/capacity.md',
+  'docs/internals/benchmarking.md',
+  PLOT,
+];
 
 export const PASSAGES: Readonly<Record<string, Passage>> = {
   goals,
+  summary,
   ...HEADLINES,
+  ...ONE_NODE,
   ...TABLES,
   ...CAPACITY,
 };
@@ -20,8 +31,8 @@ export const PASSAGES: Readonly<Record<string, Passage>> = {
 const MARKED = /(\s*<!-- figures: ([\w-]+) -->\s*)(.*?)(\s*<!-- end -->)/gs;
 
 /**
- * Rewrites the marked passages of a page. A passage keeps its text while one of its figures has no
- * result, and if it cannot be written, which `problems` then explains.
+ * Rewrites the marked passages of a page. A passage says so if its figure has no result. It keeps
+ * its text if it cannot be written, which `problems` then explains.
  */
 export function rewrite(page: string, before: string, results: Results) {
   const problems: string[] = [];
@@ -30,8 +41,8 @@ export function rewrite(page: string, before: string, results: Results) {
       if (passage === undefined) throw new Error('there is no such passage');
       return passage(results);
     } catch (error) {
-      if (!(error instanceof NotMeasured))
-        problems.push(`${page}, ${name}: ${asError(error).message}`);
+      if (error instanceof NotMeasured) return page === PLOT ? undefined : `${NOT_MEASURED}.`;
+      problems.push(`${page}, ${name}: ${asError(error).message}`);
       return undefined;
     }
   };

@@ -5,13 +5,22 @@ export interface Figure {
   readonly minutes: number;
   /** Other stores that must be installed. Their versions are recorded. */
   readonly programs?: readonly string[];
+  /** Each processor keeps its own result, which a run on another does not replace. */
+  readonly isByProcessor?: true;
 }
 
 const MISSION = 'mission --share 0.25 --floor-round 2';
+const STEADY = `${MISSION} --minutes 3 --round 20`;
 
-/** The figures of a release, in the order in which they are measured.  */
+/** The figures of a release, in the order in which they are measured. */
 export const FIGURES = {
-  steady: { command: `${MISSION} --minutes 3 --round 20`, minutes: 4.5 },
+  core: {
+    command: 'node-share --case search,backup,churn,drop,compact',
+    minutes: 20,
+    isByProcessor: true,
+  },
+  steady: { command: STEADY, minutes: 4.5, isByProcessor: true },
+  'default-heap': { command: `${STEADY} --case default-heap`, minutes: 4.5 },
   variants: {
     command: `${MISSION} --case disk,tls --minutes 1.5 --round 10 --warm-up 20 --data 256MiB`,
     minutes: 6,
@@ -26,9 +35,9 @@ export const FIGURES = {
   },
   availability: { command: 'availability --feed --calls 400000', minutes: 16.5 },
   soak: { command: 'soak --minutes 60', minutes: 61.5 },
+  'churn-lww': { command: 'churn --mode lww --minutes 60', minutes: 67 },
+  'churn-serial': { command: 'churn --mode serial --minutes 60', minutes: 67 },
   life: { command: 'life --dir .cache/life', minutes: 120 },
-  // Share 0.25 is at the limit of this hardware: a node holds it in some runs and not in others.
-  core: { command: 'node-share --share 0.15 --floor-round 2 --data 256MiB', minutes: 6.5 },
   rates: { command: 'rates', minutes: 12 },
   refill: { command: 'refill --only join --cold --keys 200000', minutes: 3.5 },
   restore: { command: 'restore-by-node --merge', minutes: 2.5 },
@@ -48,3 +57,8 @@ export const FIGURES = {
 
 export type FigureName = keyof typeof FIGURES;
 export const NAMES = Object.keys(FIGURES) as readonly FigureName[];
+
+/** The figures that a release cannot have changed, and whose method it kept. Their earlier results stay. */
+export const UNCHANGED: Readonly<Record<string, readonly FigureName[]>> = {
+  '0.9.0': ['refill', 'restore', 'members', 'compression'],
+};

@@ -6,10 +6,10 @@ import { ROOT } from '../../test/support/processes/staged-process.js';
 import { conditionsNow, measure, requireCommitted, versionsOf } from './measure.js';
 import { PAGES, rewrite } from './pages.js';
 import { FIGURES, NAMES, type Figure, type FigureName } from './plan.js';
-import { isCurrent, isWhole, readResults, record, RESULTS_PATH } from './results.js';
+import { isDue, isWhole, keyOf, readResults, record, RESULTS_PATH } from './results.js';
 
 /**
- * Measures the figures that this release lacks, and writes them into the README and the manual.
+ * Measures the figures that are due in this release, and writes them into the README and the manual.
  * docs/internals/benchmarking.md describes the options.
  */
 const USAGE =
@@ -65,18 +65,18 @@ function figureOf(name: FigureName, { extra }: Options): Figure {
 }
 
 function missing({ file }: Options): readonly FigureName[] {
-  const [results, { release }] = [readResults(file), conditionsNow()];
-  return NAMES.filter((name) => !isCurrent(results[name], release));
+  const [results, now] = [readResults(file), conditionsNow()];
+  return NAMES.filter((name) => isDue(results, name, now));
 }
 
 function list(options: Options): void {
-  const [results, left] = [readResults(options.file), missing(options)];
+  const [results, left, now] = [readResults(options.file), missing(options), conditionsNow()];
   for (const name of NAMES) {
-    const run = left.includes(name) ? undefined : results[name];
+    const run = left.includes(name) ? undefined : results[keyOf(name, now)];
     const state = run
-      ? `${run.commit}, ${(run.seconds / 60).toFixed(1)} min`
+      ? `${run.release} ${run.commit}, ${(run.seconds / 60).toFixed(1)} min`
       : `to do, ${FIGURES[name].minutes} min`;
-    print(`${name.padEnd(14)}${state.padEnd(20)}${(run ?? FIGURES[name]).command}`);
+    print(`${name.padEnd(14)}${state.padEnd(27)}${(run ?? FIGURES[name]).command}`);
   }
   print(`about ${left.reduce((sum, name) => sum + FIGURES[name].minutes, 0)} minutes are left`);
 }

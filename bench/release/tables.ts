@@ -1,6 +1,16 @@
 import { latencyPlot, RATES, type Point } from '../requests/peers/latency-plot.js';
 import { largeNode } from './large-node.js';
-import { count, failures, number, paragraphs, rounded, source, table, text } from './markdown.js';
+import {
+  count,
+  failures,
+  listOf,
+  number,
+  paragraphs,
+  rounded,
+  source,
+  table,
+  text,
+} from './markdown.js';
 import { finished, rowsWith, rowWith, type Results } from './results.js';
 
 /** The passages that each show one benchmark. */
@@ -18,13 +28,13 @@ export const TABLES = {
 
 function compression(results: Results): string {
   const run = finished(results, 'compression');
-  const rows = run.reports.map((report) => [
-    text(report.title).replace(/:.*/, ''),
-    ...['disk bytes', 'backup bytes'].map((name) =>
-      number(report.rows.find(({ figure }) => figure === name)?.ratio).toFixed(2),
-    ),
-  ]);
-  return paragraphs(table('values | disk: | backup:', rows), source(run));
+  const sentences = run.reports.map(({ title, rows }) => {
+    const [disk, backup] = ['disk bytes', 'backup bytes'].map((name) =>
+      number(rows.find(({ figure }) => figure === name)?.ratio).toFixed(2),
+    );
+    return `For ${text(title).replace(/:.*/, '')}, the ratio was ${disk} on disk and ${backup} in backups.`;
+  });
+  return [...sentences, source(run)].join('\n');
 }
 
 function peers(results: Results): string {
@@ -40,8 +50,8 @@ function peers(results: Results): string {
     }),
   ]);
   return paragraphs(
-    table(['operation', ...stores.map((store) => `${store}:`)].join(' | '), rows),
-    `${failures(all.map(({ failed }) => failed))} The versions were ${new Intl.ListFormat('en-GB').format(run.versions)}.\n${source(run)}`,
+    table(['operation', ...stores.map((store) => `${store}, ops/s (µs):`)].join(' | '), rows),
+    `${failures(all.map(({ failed }) => failed))} The versions were ${listOf(run.versions)}.\n${source(run)}`,
   );
 }
 
@@ -65,7 +75,7 @@ function paused(results: Results): string {
   // Both rows of a pause repeat its failures.
   const failed = all.filter(({ operation }) => operation === 'get').map((row) => row.failed);
   return paragraphs(
-    table('pause ms: | operation | p99 ms, healthy: | paused: | slowest ms:', rows),
+    table('pause, ms: | operation | healthy p99, ms: | paused p99, ms: | slowest, ms:', rows),
     `${failures(failed)} ${source(run)}`,
   );
 }
@@ -73,14 +83,9 @@ function paused(results: Results): string {
 function redis(results: Results): string {
   const run = finished(results, 'redis');
   const all = rowsWith(run, 'case');
-  const rows = all.map((row) => [
-    text(row.case),
-    count(row.perSecond),
-    rounded(row.p99Ms),
-    ...[row.against ?? '', row.ratio ?? ''].map(text),
-  ]);
+  const rows = all.map((row) => [text(row.case), count(row.perSecond), rounded(row.p99Ms)]);
   return paragraphs(
-    table('operation | per second: | p99 ms: | compared with | ratio:', rows),
+    table('operation | per second: | p99, ms:', rows),
     `${failures(all.map(({ failed }) => failed))} ${source(run)}`,
   );
 }
@@ -114,7 +119,7 @@ function restore(results: Results): string {
   const floor =
     overFloor === undefined
       ? ''
-      : `\nThe whole is ${text(overFloor)} times the [floor](internals/benchmarking.md#moving-data), and ${number(overFloor) <= 1.5 ? 'meets' : '**misses**'} the target of 1.5.`;
+      : `\nThe whole is ${text(overFloor)} times the [floor](#moving-data), and ${number(overFloor) <= 1.5 ? 'meets' : '**misses**'} the target of 1.5.`;
   const rows = [byNode, merged].map((row) => [
     text(row.way),
     ...[row['keys/s'], row['all µs']].map(count),
@@ -122,7 +127,7 @@ function restore(results: Results): string {
   ]);
   return paragraphs(
     table(
-      'restore | keys a second: | CPU for a key, µs: | memory of a node: | of the command:',
+      'restore | keys a second: | CPU for a key, µs: | memory of a node: | memory of the command:',
       rows,
     ),
     `The nodes stored ${text(byNode['stored GB'])} GB. By node, that took ${text(byNode['CPU s/GB'])} CPU seconds a GB, including the start of the processes. Loading took ${text(byNode['load s/GB'])} of them, and ${text(byNode['main thread s/GB'])} on the main thread.${floor}\n${source(run)}`,
@@ -131,33 +136,28 @@ function restore(results: Results): string {
 
 function refill(results: Results): string {
   const run = finished(results, 'refill');
-  const rows = rowsWith(run, 'build')
+  const sentences = rowsWith(run, 'build')
     .filter(({ build }) => build === 'this')
-    .map((row) => [
-      text(row.what),
-      ...[number(row.MB) / 1_000, row.mbPerSecond, row.cpuSecondsPerGB, row.cpuOverFloor].map(
-        rounded,
-      ),
-      `${count(row.peakMemoryMB)} MB`,
-    ]);
-  return paragraphs(
-    table(
-      'work | GB: | MB/s: | CPU seconds for a GB: | CPU ÷ the floor: | most memory of a node:',
-      rows,
-    ),
-    source(run),
-  );
+    .map(
+      (row) =>
+        `Without clients, a ${text(row.what)} moved ${rounded(number(row.MB) / 1_000)} GB at ${rounded(row.mbPerSecond)} MB/s. It took ${rounded(row.cpuSecondsPerGB)} CPU seconds a GB, which is ${rounded(row.cpuOverFloor)} times the floor.`,
+    );
+  return [...sentences, source(run)].join('\n');
 }
 
-/** This benchmark's fields are already headings. */
+/** The fields of this benchmark's costs are already headings. */
 function members(results: Results): string {
   const run = finished(results, 'members');
-  const tables = run.reports.map(({ rows }) => {
-    const fields = Object.keys(rows[0] ?? {});
-    return table(
-      fields.map((field, at) => (at === 0 ? field : `${field}:`)).join(' | '),
-      rows.map((row) => fields.map((field) => text(row[field]))),
-    );
-  });
-  return paragraphs(...tables, source(run));
+  const [costs, phases] = [rowsWith(run, 'members'), rowsWith(run, 'phase')];
+  const fields = Object.keys(costs[0] ?? {});
+  const missed = phases.filter(({ result }) => result !== 'ok').map(({ phase }) => text(phase));
+  const verdict =
+    missed.length === 0 ? 'Every phase passed.' : `**These phases failed: ${listOf(missed)}.**`;
+  return paragraphs(
+    table(
+      fields.map((field) => `${field}:`).join(' | '),
+      costs.map((row) => fields.map((field) => text(row[field]))),
+    ),
+    `${verdict} ${source(run)}`,
+  );
 }
