@@ -387,6 +387,12 @@ export const ALERTS = {
     next: 'Lower --changes-size, or add disk space.',
     degrades: 'never',
   },
+  KV_GRACE_OVERRULED: {
+    means:
+      "A namespace's grace is shorter than the cluster's, which applies while early-purge is off.",
+    next: "Turn early-purge on, or shorten the cluster's tombstone-grace.",
+    degrades: 'never',
+  },
   KV_SETTING_DELETES: {
     means: 'The new value of a setting makes the cluster delete data, or delete it sooner.',
     next: 'If that was a mistake, set the former value again at once.',

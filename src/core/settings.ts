@@ -25,7 +25,8 @@ export interface ClusterSettings {
   readonly graceChange?: { readonly atMs: number; readonly formerAgeMs: number } | undefined;
   /**
    * Set once the upgrade to metadata format 11 is finished, and 0 in a newer cluster. Expired values
-   * are then purged early. Up to this version, their tombstones may be indexed among the deletes.
+   * then have their own cut-off, even with `early-purge` off. Up to this version, their tombstones may
+   * be indexed among the deletes.
    */
   readonly earlyPurgeSinceMs?: number | undefined;
 }
@@ -101,6 +102,12 @@ export const SETTINGS = {
     byDefault: DEFAULT_SETTINGS.hintWindowMs,
     field: 'hintWindowMs',
   },
+  'early-purge': {
+    summary: 'purge expired values early, once upgraded',
+    kind: 'choice',
+    choices: ['on', 'off'],
+    byDefault: 'on',
+  },
   'hint-space': { summary: "each node's disk space for hints", ...HINT_SPACE },
   'hint-peer-space': { summary: "each node's space for one peer's hints", ...HINT_SPACE },
   favour: {
@@ -121,7 +128,7 @@ type ValueOf<S extends Setting> = S extends { readonly choices: readonly (infer 
 
 /** Returns the value in force. Read it at each use, because it changes while the node runs. */
 export function settingOf<N extends SettingName>(
-  settings: ClusterSettings | undefined,
+  settings: Partial<ClusterSettings> | undefined,
   name: N,
 ): ValueOf<(typeof SETTINGS)[N]> {
   const row: Setting = SETTINGS[name];

@@ -4,7 +4,7 @@ import { assert } from '../../stdx/assert.js';
 import { describedEndpoint } from '../member-endpoint.js';
 
 /**
- * Turns the early purge on. The node checks that all others are up and upgraded.
+ * Allows the early purge. The node checks that all others are up and upgraded.
  * @throws KvError KV_PLAN_REFUSED, KV_SETTING_REFUSED, KV_NO_VOTER_MAJORITY
  */
 export async function finishUpgrade(client: KvClient): Promise<void> {

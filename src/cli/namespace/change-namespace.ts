@@ -1,7 +1,8 @@
 import type { KvClient } from '../../client/client.js';
-import { KvError } from '../../core/errors.js';
+import { expected, KvError } from '../../core/errors.js';
 import { waitsForUpgrade } from '../../core/features.js';
 import { linkWarning } from '../../core/rebalance/link-need.js';
+import type { SettingName } from '../../core/settings.js';
 import type { DescribeView } from '../../core/views/describe-views.js';
 import type { NamespaceChange, NamespaceChanged } from '../../core/views/namespace-views.js';
 import { namesText } from '../../stdx/wording.js';
@@ -30,11 +31,15 @@ export async function changeNamespace(
   const settings = wanted.action === 'create' ? wanted.namespace : wanted;
   const feedBytes = 'changesBytes' in settings ? settings.changesBytes : undefined;
   const status = feedBytes === undefined ? undefined : await client.status();
+  const graceMs = 'graceMs' in settings ? settings.graceMs : undefined;
+  const warnings =
+    typeof graceMs === 'number' ? await graceWarnings(client, described, graceMs) : [];
   try {
     const changed = await client.askNode(describedEndpoint(described), (node, ms) =>
       node.changeNamespace(wanted, ms),
     );
-    return { warnings: status ? feedSizeWarnings(changed.namespace, status) : [], ...changed };
+    if (status) warnings.push(...feedSizeWarnings(changed.namespace, status));
+    return { warnings, ...changed };
   } catch (cause) {
     const reason = cause instanceof KvError ? cause.reason : undefined;
     const lacked = (['feed', 'compression', 'limits', 'modes'] as const).find(
@@ -42,6 +47,25 @@ export async function changeNamespace(
     );
     throw lacked === undefined ? cause : waitsForUpgrade([described.name], lacked);
   }
+}
+
+/** Warns of a grace period that `early-purge` overrules. A node that cannot tell gives no warning. */
+async function graceWarnings(
+  client: KvClient,
+  described: DescribeView,
+  graceMs: number,
+): Promise<Warning[]> {
+  const view = await client
+    .askNode(
+      describedEndpoint(described),
+      async (node, ms) => await node.settings?.({ values: {}, dryRun: false }, ms),
+    )
+    .catch((error: unknown) => void expected(error));
+  const rowOf = (name: SettingName) => view?.settings.find((row) => row.name === name);
+  const { amount = 0, value } = rowOf('tombstone-grace') ?? {};
+  if (rowOf('early-purge')?.value !== 'off' || graceMs >= amount) return [];
+  const message = `while early-purge is off, this namespace keeps tombstones for the cluster's tombstone-grace of ${value}`;
+  return [{ code: 'KV_GRACE_OVERRULED', message }];
 }
 
 /** Prints the result, with warnings about the link and nodes that have not confirmed the change. */

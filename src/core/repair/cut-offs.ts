@@ -1,7 +1,7 @@
 import { watermarkLimitMs } from '../backup/restore-state.js';
 import type { Namespace } from '../metadata/cluster-metadata.js';
 import type { RecordHead } from '../version/record.js';
-import { forgottenAgeMs, graceAgeMs, type AgeSettings } from './forgotten-age.js';
+import { forgottenAgeMs, graceAgeMs, purgesEarly, type AgeSettings } from './forgotten-age.js';
 
 /**
  * The times up to which a slot's tombstones are purged, or 0. The higher one is the slot's purge
@@ -58,12 +58,20 @@ type PurgedNamespace = Pick<
   'mode' | 'graceMs' | 'changesMs' | 'restore' | 'cancelledRestoreMs'
 >;
 
-/** Returns the grace period in force for a namespace. */
+/** Returns a namespace's own grace period, or else the cluster's. */
 export function graceOf(
   settings: Pick<AgeSettings, 'graceMs'>,
   namespace: Pick<Namespace, 'graceMs'>,
 ): number {
   return namespace.graceMs ?? settings.graceMs;
+}
+
+/** Whether a namespace has the cluster's grace instead of its shorter one, because `early-purge` is off. */
+export function isGraceOverruled(
+  settings: AgeSettings,
+  namespace: Pick<Namespace, 'graceMs'>,
+): boolean {
+  return !purgesEarly(settings) && graceOf(settings, namespace) < settings.graceMs;
 }
 
 /**
@@ -79,7 +87,8 @@ export function purgeAges(
   if (settings.earlyPurgeSinceMs === undefined || namespace.mode === 'siblings')
     return { deletedMs, expiredMs: undefined };
   // A feed and a mirror read an expiry's version from the tombstone, even after the feed's length.
-  return { deletedMs, expiredMs: namespace.changesMs === undefined ? lowestMs : deletedMs };
+  const isEarly = purgesEarly(settings) && namespace.changesMs === undefined;
+  return { deletedMs, expiredMs: isEarly ? lowestMs : deletedMs };
 }
 
 /** Returns the highest cut-offs that a namespace allows when a node's clocks show these times. */

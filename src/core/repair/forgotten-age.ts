@@ -1,10 +1,15 @@
 import { LIMITS } from '../limits.js';
-import type { ClusterSettings } from '../settings.js';
+import { settingOf, type ClusterSettings } from '../settings.js';
 
 export type AgeSettings = Pick<
   ClusterSettings,
-  'graceMs' | 'hintWindowMs' | 'clockSkewMaxMs' | 'graceChange' | 'earlyPurgeSinceMs'
+  'graceMs' | 'hintWindowMs' | 'clockSkewMaxMs' | 'graceChange' | 'earlyPurgeSinceMs' | 'chosen'
 >;
+
+/** Whether the upgrade is finished, and the operator has left the early purge on. */
+export function purgesEarly(settings: AgeSettings): boolean {
+  return settings.earlyPurgeSinceMs !== undefined && settingOf(settings, 'early-purge') === 'on';
+}
 
 /** Returns how far a version can trail a node's clock while its write is still in flight. */
 export function inFlightMs({ clockSkewMaxMs }: Pick<AgeSettings, 'clockSkewMaxMs'>): number {
@@ -23,7 +28,7 @@ export function graceAgeMs(settings: AgeSettings, graceMs = settings.graceMs): n
  * restamped; see `Replica`.
  */
 export function forgottenAgeMs(settings: AgeSettings): number {
-  if (settings.earlyPurgeSinceMs === undefined) return graceAgeMs(settings);
+  if (!purgesEarly(settings)) return graceAgeMs(settings);
   // A hint ages from its storage, which follows its version, and its delivery takes time too.
   return inFlightMs(settings) + settings.hintWindowMs + LIMITS.clientTotalMs;
 }

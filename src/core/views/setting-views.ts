@@ -2,7 +2,7 @@
 export interface SettingsCall {
   readonly values: Readonly<Record<string, string>>;
   readonly dryRun: boolean;
-  /** Turns the early purge on, for good. */
+  /** Allows the early purge, and gives up the way back to release 0.8.0. */
   readonly finishesUpgrade?: boolean | undefined;
 }
 

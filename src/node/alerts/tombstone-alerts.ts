@@ -1,6 +1,7 @@
 import { unfinishedRestore } from '../../core/backup/restore-state.js';
 import type { ClusterMetadata, Namespace } from '../../core/metadata/cluster-metadata.js';
-import { graceOf, purgeAges } from '../../core/repair/cut-offs.js';
+import { graceOf, isGraceOverruled, purgeAges } from '../../core/repair/cut-offs.js';
+import { purgesEarly } from '../../core/repair/forgotten-age.js';
 import { isLate } from '../../core/repair/oldest-repair.js';
 import { storedBytes } from '../../core/ring/bytes-of-ring.js';
 import type { NodeReport, NodeView } from '../../core/views/node-views.js';
@@ -25,6 +26,12 @@ interface PurgeObstacle {
   readonly remedy: string;
   readonly hint: string;
 }
+
+const TURNED_OFF: PurgeObstacle = {
+  name: 'early-purge off',
+  remedy: 'turn it on',
+  hint: 'kv cluster settings --early-purge on',
+};
 
 /** Alerts once on all nodes whose tombstones pile up, and describes the one that has most. */
 export function tombstoneAlerts(
@@ -84,9 +91,11 @@ function purgeObstacle(
   { expired, deletes, atMs }: Omit<TombstoneUsage, 'bytes'> & { readonly atMs: number },
 ): PurgeObstacle {
   const { deletedMs, expiredMs } = purgeAges(settings, namespace);
-  const { mode, cancelledRestoreMs = -Infinity } = namespace;
+  const { mode, changesMs, cancelledRestoreMs = -Infinity } = namespace;
   if (unfinishedRestore(namespace) !== undefined) return job('unfinished restore');
-  if (deletes >= expired || mode === 'siblings' || expiredMs === deletedMs)
+  if (isGraceOverruled(settings, namespace)) return TURNED_OFF;
+  const isFed = changesMs !== undefined && expiredMs !== undefined;
+  if (deletes >= expired || mode === 'siblings' || isFed)
     return {
       name: `grace period ${formatDuration(graceOf(settings, namespace))}`,
       remedy: "shorten the namespace's --tombstone-grace",
@@ -94,6 +103,7 @@ function purgeObstacle(
     };
   if (expiredMs === undefined)
     return { name: 'unfinished upgrade', remedy: 'finish it', hint: 'kv cluster upgrade' };
+  if (!purgesEarly(settings)) return TURNED_OFF;
   if (atMs - cancelledRestoreMs < deletedMs)
     return { name: 'cancelled restore', remedy: 'wait for the grace period', hint: 'kv events' };
   if (plan !== undefined) return job('running plan');

@@ -1,6 +1,8 @@
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { settingRefused } from '../../core/metadata/setting-changes.js';
+import { purgesEarly } from '../../core/repair/forgotten-age.js';
+import type { ClusterSettings } from '../../core/settings.js';
 import { namesText } from '../../stdx/wording.js';
 
 /** A change of the cluster's grace period, or of one namespace's. */
@@ -29,6 +31,20 @@ export function checkGraceChange(
 }
 
 /**
+ * Refuses to start or end the early purge while that is unsafe because of the nodes in `away`.
+ * @throws KvError KV_SETTING_REFUSED
+ */
+export function checkEarlyPurgeChange(
+  view: ClusterView,
+  away: readonly string[],
+  after: ClusterSettings,
+): void {
+  if (purgesEarly(after)) refuseAway(away, 'may hold hints that would revive expired keys');
+  else if (couldPurge(view, away, view.metadata.namespaces))
+    refuseAway(away, 'could go on purging early');
+}
+
+/**
  * Warns of a longer hint window that the nodes in `away` do not know. A refusal would save no hint,
  * because the former window drops it too.
  */
@@ -38,7 +54,7 @@ export function notesOnWindow(
   formerMs: number,
 ): readonly string[] {
   const { settings, namespaces } = view.metadata;
-  if (settings.earlyPurgeSinceMs === undefined || settings.hintWindowMs <= formerMs) return [];
+  if (!purgesEarly(settings) || settings.hintWindowMs <= formerMs) return [];
   if (away.length === 0 || !couldPurge(view, away, namespaces)) return [];
   return [
     `${namesText(away)} could go on purging by the former hint-window, and then ignore hints that are older than it.`,

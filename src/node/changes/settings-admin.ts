@@ -1,7 +1,7 @@
 import { badUsage, expected, KvError } from '../../core/errors.js';
 import { FEATURES } from '../../core/features.js';
 import { LIMITS } from '../../core/limits.js';
-import type { MetadataChange } from '../../core/metadata/cluster-metadata.js';
+import type { MetadataChange, Namespace } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import {
   editSettings,
@@ -13,6 +13,8 @@ import {
   type SettingEdits,
 } from '../../core/metadata/setting-changes.js';
 import { wayBackNotice } from '../../core/releases.js';
+import { isGraceOverruled } from '../../core/repair/cut-offs.js';
+import { purgesEarly } from '../../core/repair/forgotten-age.js';
 import type { Requester } from '../../core/security/requester.js';
 import { SETTING_NAMES, settingOf, SETTINGS, type ClusterSettings } from '../../core/settings.js';
 import { unconfirmedClock, type HlcService } from '../../core/version/hlc.js';
@@ -23,7 +25,12 @@ import { joinedView } from '../joined-view.js';
 import { refuseUnreadable } from '../metadata/older-members.js';
 import { membersBehind } from '../reports/members-behind.js';
 import type { ContextParts } from '../services.js';
-import { checkGraceChange, notesOnWindow, refuseAway } from './grace-change.js';
+import {
+  checkEarlyPurgeChange,
+  checkGraceChange,
+  notesOnWindow,
+  refuseAway,
+} from './grace-change.js';
 import type { NamespaceAdminParts } from './namespace-admin.js';
 
 export interface SettingsAdminParts
@@ -128,9 +135,10 @@ export class SettingsAdmin {
   #edit({ metadata }: ClusterView, edits: SettingEdits): ClusterSettings {
     const { hlc } = this.#parts;
     // Such a change is dated.
-    const isEarly = metadata.settings.earlyPurgeSinceMs !== undefined;
+    const dated = ['tombstone-grace', 'early-purge'];
+    if (purgesEarly(metadata.settings)) dated.push('hint-window');
     for (const name of edits.keys())
-      if ((name === 'tombstone-grace' || (name === 'hint-window' && isEarly)) && !hlc.isCompared())
+      if (dated.includes(name) && !hlc.isCompared())
         throw unconfirmedClock(`cannot change ${name}`);
     return editSettings(metadata, edits, Math.floor(hlc.versionMs()));
   }
@@ -140,10 +148,12 @@ export class SettingsAdmin {
     const { settings: before, namespaces, members } = view.metadata;
     const dropsHints = after.hintWindowMs < before.hintWindowMs;
     const finishes = after.earlyPurgeSinceMs !== before.earlyPurgeSinceMs;
-    if (!dropsHints && !finishes && after.graceMs === before.graceMs) return;
+    const switches = purgesEarly(after) !== purgesEarly(before);
+    if (!dropsHints && !finishes && !switches && after.graceMs === before.graceMs) return;
     const away = await this.#behind(view, attempt);
     if (dropsHints) refuseAway(away, 'a shorter hint-window could drop the only copy of a write');
     if (finishes) refuseAway(away, 'may still run an earlier release');
+    if (switches) checkEarlyPurgeChange(view, away, after);
     checkGraceChange(view, away, { namespaces, fromMs: before.graceMs, toMs: after.graceMs });
     if (!dropsHints) return;
     const present = members.filter(({ state }) => state !== 'removed');
@@ -189,13 +199,25 @@ export class SettingsAdmin {
       };
     });
     const { clusterName: cluster, epoch } = metadata;
-    const notes = notesOn(before, after);
+    const notes = notesOn(before, after, metadata.namespaces);
     return { viewedFrom: this.#parts.name, cluster, epoch, settings, behind: [], notes };
   }
 }
 
-function notesOn(before: ClusterSettings, after: ClusterSettings): readonly string[] {
+function notesOn(
+  before: ClusterSettings,
+  after: ClusterSettings,
+  namespaces: readonly Namespace[],
+): readonly string[] {
+  const overruled = namespaces
+    .filter((one) => isGraceOverruled(after, one) && !isGraceOverruled(before, one))
+    .map(({ name }) => name);
   return [
+    purgesEarly(before) &&
+      !purgesEarly(after) &&
+      'Values that are already purged do not come back, so versions that are too old now stay too old.',
+    overruled.length > 0 &&
+      `While early-purge is off, the cluster's tombstone-grace replaces the shorter one of ${namesText(overruled)}.`,
     after.valueBytesMax < before.valueBytesMax &&
       'Larger values stay readable, but clients cannot write them again.',
     after.valueBytesMax > before.valueBytesMax &&

@@ -2,7 +2,7 @@ import { expected, withClause, KvError, type ReplicaReport } from '../../core/er
 import { LIMITS } from '../../core/limits.js';
 import type { DataReply } from '../../core/messages.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
-import { inFlightMs } from '../../core/repair/forgotten-age.js';
+import { inFlightMs, purgesEarly } from '../../core/repair/forgotten-age.js';
 import { tokenOf } from '../../core/ring/token.js';
 import { encodeDataKey } from '../../core/version/data-key.js';
 import type { HlcService, VersionUse } from '../../core/version/hlc.js';
@@ -242,7 +242,7 @@ export class WriteOperation implements TimedOperation, AttemptOwner, Waiter {
   #supersedeIfTooOld({ route }: WriteAttempt): Version | undefined {
     const { settings } = route.planCache.view.metadata;
     const { version } = this.#task.request;
-    if (version === undefined || settings.earlyPurgeSinceMs === undefined) return undefined;
+    if (version === undefined || !purgesEarly(settings)) return undefined;
     const nowMs = this.context.hlc.versionMs();
     if (nowMs - version.ms <= inFlightMs(settings)) return undefined;
     return highestOf(Math.floor(nowMs - settings.clockSkewMaxMs));

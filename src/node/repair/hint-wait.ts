@@ -1,4 +1,5 @@
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import { purgesEarly } from '../../core/repair/forgotten-age.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { SLOT_SIZE } from '../../core/ring/token.js';
@@ -64,7 +65,7 @@ export class HintWait {
   /** A waiting repair delays the purges behind it, which are due every half hint window. */
   #maxWaitMs(): number {
     const settings = this.#parts.metadata.current()?.metadata.settings;
-    if (settings?.earlyPurgeSinceMs === undefined) return REPAIR_LIMITS.hintWaitMs;
+    if (settings === undefined || !purgesEarly(settings)) return REPAIR_LIMITS.hintWaitMs;
     return Math.min(REPAIR_LIMITS.hintWaitMs, settings.hintWindowMs / WAITS_PER_WINDOW);
   }
 }

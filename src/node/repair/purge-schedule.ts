@@ -7,7 +7,7 @@ import {
   purgeAges,
   type CutOffs,
 } from '../../core/repair/cut-offs.js';
-import { GRACE_CHANGE_MS, forgottenAgeMs } from '../../core/repair/forgotten-age.js';
+import { GRACE_CHANGE_MS, forgottenAgeMs, purgesEarly } from '../../core/repair/forgotten-age.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { HlcService } from '../../core/version/hlc.js';
 import type { ContextParts } from '../services.js';
@@ -58,7 +58,7 @@ export class PurgeSchedule {
    */
   async dueOf(group: RepairGroup): Promise<PurgeWish | undefined> {
     const state = this.#stateOf(group);
-    if (state?.settings.earlyPurgeSinceMs === undefined) return undefined;
+    if (state === undefined || !purgesEarly(state.settings)) return undefined;
     const { next, lowest, settings, namespace } = state;
     const ages = purgeAges(settings, namespace);
     const canStep = (kind: keyof CutOffs): boolean => {
@@ -74,10 +74,10 @@ export class PurgeSchedule {
     return canStep('expiredMs') && (await hasExpired()) ? { onlyExpired: true } : undefined;
   }
 
-  /** How often the cycle asks `dueOf` about a group. Undefined until the upgrade is finished. */
+  /** How often the cycle asks `dueOf` about a group. Undefined without the early purge. */
   checkEveryMs(): number | undefined {
     const settings = this.#parts.metadata.current()?.metadata.settings;
-    return settings?.earlyPurgeSinceMs === undefined ? undefined : settings.hintWindowMs / 8;
+    return settings && purgesEarly(settings) ? settings.hintWindowMs / 8 : undefined;
   }
 
   /** Whether a setting has been shortened so recently that no repair purges by it yet. */

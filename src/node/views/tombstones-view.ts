@@ -2,7 +2,7 @@ import { leavesIn } from '../../core/hash-tree/leaf-runs.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { userNamespaces } from '../../core/metadata/restart-lease.js';
-import { expiredTwin, graceOf, purgeAges } from '../../core/repair/cut-offs.js';
+import { expiredTwin, graceOf, isGraceOverruled, purgeAges } from '../../core/repair/cut-offs.js';
 import { SLOT_SIZE } from '../../core/ring/token.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
 import type {
@@ -79,7 +79,9 @@ async function ofNamespace(
   return {
     namespace: namespace.name,
     ...totalsOf([deletes, expired], parts.store.tombstones.of(namespace.id)),
-    graceMs: graceOf(settings, namespace),
+    graceMs: isGraceOverruled(settings, namespace)
+      ? settings.graceMs
+      : graceOf(settings, namespace),
     expiredAgeMs: ages.expiredMs,
     slots: leavesIn(runs),
     slotsAtZero: leavesIn(atZero),

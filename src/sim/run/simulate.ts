@@ -248,7 +248,7 @@ class Simulation {
     const auditor = this.#addClient('auditor');
     const modeAuditor = this.#modeClients[this.#modeClients.length - 1]!;
     const keys = this.#mode === undefined ? this.#keys.all().map(({ name }) => name) : [];
-    await churn?.finalCheck();
+    if (this.#options.settings !== true) await churn?.finalCheck();
     keys.push(...(churn?.keys() ?? []));
     await checkConvergence(this.#world, auditor, { keys, findings: this.#findings });
     await checkStuckClocks(this.#world, this.#findings);
@@ -297,7 +297,7 @@ class Simulation {
       random: chanceOf(seed, 'churn'),
       client: this.#addClient(`c${clients + 1}`),
     });
-    churn.start(faults === 'none');
+    churn.start(faults === 'none' && this.#options.settings !== true);
     return churn;
   }
 

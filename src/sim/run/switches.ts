@@ -14,6 +14,8 @@ const SETTING_CHANGES = [
   { 'tombstone-grace': 'default', 'hint-window': 'default' },
   { 'tombstone-grace': '90s' },
   { 'hint-window': '55s' },
+  { 'early-purge': 'off' },
+  { 'early-purge': 'on' },
 ];
 
 /** Switches a namespace's compression at intervals, and compacts the node that made the change. */
@@ -28,7 +30,7 @@ export function switchCompression(cluster: SimCluster, random: Random, forMs: nu
   });
 }
 
-/** Changes the grace period and the hint window at intervals. */
+/** Changes the grace period, the hint window and the early purge at intervals. */
 export function switchSettings(cluster: SimCluster, random: Random, forMs: number): void {
   atIntervals({ cluster, random, forMs }, SETTINGS_INTERVAL_MS, ({ admin }) =>
     admin.settings.call({ values: pick(SETTING_CHANGES, random), dryRun: false }, INTERVAL_MS),

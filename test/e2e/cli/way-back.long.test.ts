@@ -85,4 +85,9 @@ it('a command says that it ends the way back before it does, and only then', asy
   const reset = await kv('namespace alter default --tombstone-grace default');
   expect(reset.document).toMatchObject({ warnings: [] });
   expect(reset.document).not.toHaveProperty('result.namespace.graceMs');
+
+  const off = await kv('cluster settings --early-purge off');
+  expect(off.document).toMatchObject({ warnings: [] });
+  const overruled = await kv('namespace create locks --tombstone-grace 4h');
+  expect(overruled.document).toMatchObject({ warnings: [{ code: 'KV_GRACE_OVERRULED' }] });
 });

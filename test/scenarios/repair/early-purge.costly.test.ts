@@ -8,7 +8,7 @@ import { decodeStateKey, STATE_KEYS, STATE_KIND } from '../../../src/core/serial
 import { DEFAULT_SETTINGS, NEW_CLUSTER_SETTINGS } from '../../../src/core/settings.js';
 import { encodeDataKey } from '../../../src/core/version/data-key.js';
 import { encodeRecord } from '../../../src/core/version/record-codec.js';
-import { formatVersion } from '../../../src/core/version/version.js';
+import { formatVersion, type Version } from '../../../src/core/version/version.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { SHARD_FOLDER, TOMBSTONE_ENTRIES, WATERMARKS } from '../../../src/store/api/format.js';
@@ -320,6 +320,97 @@ describe('an upgraded cluster', () => {
     await cluster.start('n3');
     await cluster.until(() => cluster.sees('n1', 'n3') === 'up');
     await expect(set({}, true)).rejects.toMatchObject({ code: 'KV_PLAN_REFUSED' });
+  });
+});
+
+describe('with early-purge off', () => {
+  const OFF = { 'early-purge': 'off' };
+  const ON = { 'early-purge': 'on' };
+  const SUPERSEDED = { code: 'KV_SUPERSEDED' };
+  const putAt = (version: Version, key = 'old', level = 'one') =>
+    run({ kind: 'put', key, version, level });
+
+  it('an expired value keeps the grace, until it is turned on again', async () => {
+    await boot(3);
+    await set(OFF);
+    await putExpiring('kept');
+    await pass(60_000 + BOUND_MS);
+    await cluster.run(admin().repair({ action: 'start', scope: {} }));
+    await pass(10_000);
+    expect(holders('kept')).toHaveLength(3);
+    await set(ON);
+    await untilPurged('kept', 60_000 + BOUND_MS);
+    await set({ ...OFF, 'tombstone-grace': '3m' });
+    await putExpiring('later');
+    await pass(200_000);
+    expect(holders('later')).toHaveLength(3);
+    await cluster.run(admin().repair({ action: 'start', scope: {} }));
+    await untilPurged('later');
+  });
+
+  it('old versions are admitted, except those that an earlier purge may have passed', async () => {
+    await boot(3);
+    const before = versionAgo(0);
+    await putExpiring('ended');
+    await untilPurged('ended');
+    await run({ kind: 'delete', key: 'deleted' });
+    await set(OFF);
+    await pass(60_000);
+    const after = versionAgo(0);
+    await pass(2 * BOUND_MS);
+    await expect(putAt(before, 'ended')).rejects.toMatchObject(SUPERSEDED);
+    await expect(putAt(after)).resolves.toMatchObject({ kind: 'written' });
+    expect(holders('deleted')).toHaveLength(3);
+  });
+
+  it('a hint is still dropped if an earlier purge may have passed its version', async () => {
+    await boot(3);
+    await set({ 'hint-window': '50s' });
+    await pass(100_000);
+    await cluster.lose('n3');
+    await putAt(versionAgo(65_000));
+    await pass(10_000);
+    await set(OFF);
+    await cluster.start('n3');
+    await pass(5_000);
+    expect(cluster.at('n1').metrics.value('kv_node_hints_expired_total')).toBe(1);
+  });
+
+  it('an upgrade is finished without a moment of early purge', async () => {
+    await boot(4, DEFAULT_SETTINGS);
+    await set(OFF);
+    expect(cluster.view('n1').metadata.minFormat).toBe(10);
+    await set({}, true);
+    await expect(putAt(versionAgo(86_400_000))).resolves.toMatchObject({ kind: 'written' });
+    const key = cluster.keyWhere('n1', (replicas) => !replicas.includes('n1'));
+    for (const name of ['n2', 'n3', 'n4']) await cluster.lose(name);
+    const hinted = putAt(versionAgo(86_400_000), `{${key}}hinted`, 'any');
+    await expect(hinted).resolves.toMatchObject({ kind: 'written' });
+  });
+
+  it("a namespace's shorter grace waits, and the settings say so", async () => {
+    await boot(3);
+    await create('queue', 'lww', { graceMs: 60_000 });
+    expect((await set(OFF)).notes).toContainEqual(expect.stringContaining('queue'));
+    await run({ kind: 'delete', key: 'job', namespace: 'queue' });
+    await pass(2 * BOUND_MS);
+    expect(holders('job')).toHaveLength(3);
+    expect((await set(ON)).notes).not.toContainEqual(expect.stringContaining('queue'));
+    await untilPurged('job', 60_000 + BOUND_MS);
+  });
+
+  it('a change has the checks of a change of the grace', async () => {
+    await boot(3);
+    await cluster.lose('n3');
+    await set(OFF);
+    await expect(set(ON)).rejects.toThrow('n3 did not confirm');
+    await cluster.start('n3');
+    const spec = { name: 'single', mode: 'lww', replication: { dc1: 1 } } as const;
+    const namespace = { ...spec, ...newOptions('lww', {}) };
+    await cluster.run(admin().namespaces.change({ action: 'create', namespace }, 5_000));
+    await set(ON);
+    await cluster.lose('n3');
+    await expect(set(OFF)).rejects.toThrow('could go on purging');
   });
 });
 

@@ -47,6 +47,9 @@ it('one alert stands for all nodes, and names the one with the most and its name
   expect(alerts[0]?.message).toMatch(/namespace sessions.*1 more node$/);
 });
 
+const OFF = { ...NEW_CLUSTER_SETTINGS, chosen: { 'early-purge': 'off' } };
+const TURN_ON = 'kv cluster settings --early-purge on';
+
 it.each([
   ['hint window 3h', 'kv cluster settings', alertsOf([node('n1')])],
   ['n2 not up', 'kv node show n2', alertsOf([node('n1'), { name: 'n2', liveness: 'down' }])],
@@ -59,6 +62,13 @@ it.each([
   ],
   ['grace period 10d', 'kv help namespace alter', alertsOf([node('n1')], { changesMs: DAY_MS })],
   ['unfinished upgrade', 'kv cluster upgrade', alertsOf([node('n1')], {}, DEFAULT_SETTINGS)],
+  ['early-purge off', TURN_ON, alertsOf([node('n1')], {}, OFF)],
+  ['early-purge off', TURN_ON, alertsOf([node('n1', { deletes: 2000 })], { graceMs: DAY_MS }, OFF)],
+  [
+    'grace period 10d',
+    'kv help namespace alter',
+    alertsOf([node('n1')], { mode: 'siblings' }, OFF),
+  ],
   ['cancelled restore', 'kv events', alertsOf([node('n1')], { cancelledRestoreMs: NOW_MS - 1 })],
 ])('the alert names the obstacle %s and its command', (obstacle, hint, [alert]) => {
   expect(alert?.message).toContain(`held back by ${obstacle}:`);
