@@ -27,7 +27,6 @@ export const MACHINES = Math.ceil(EXAMPLE.bytes / DISK_SHARE / MACHINE.bytes);
 const VALUE_BYTES = 1e4;
 /** The rows of the table of common sizes. */
 const SIZES = [
-  { data: '100 GB', bytes: 1e11, disk: '200 GB', diskBytes: 2e11 },
   { data: '1 TB', bytes: 1e12, disk: '2 TB', diskBytes: 2e12 },
   { data: '10 TB', bytes: 1e13, disk: '4 TB', diskBytes: 4e12 },
   { data: '100 TB', bytes: 1e14, disk: '8 TB', diskBytes: 8e12 },
@@ -133,11 +132,8 @@ function nodes(results: Results): string {
   const files = EXAMPLE.bytes / members / SEGMENT_BYTES + TABLES;
   const descriptors = 1_000 * Math.ceil((files + 8 * members) / 1_000);
   return paragraphs(
-    `At [one node's rate](#common-sizes), that load needs ${count(needed)} nodes. Spread evenly over the machines, they make this cluster (C):`,
-    table(
-      'Machines: | Nodes a machine: | Cores a machine: | Nodes: | Memory a node, GB: | Descriptors a node:',
-      [[MACHINES, perMachine, 2 * perMachine, members, memoryGB, descriptors].map(count)],
-    ),
+    `At [one node's rate](#common-sizes), that load needs ${count(needed)} nodes. Spread evenly, each machine runs ${count(perMachine)}, on ${count(2 * perMachine)} cores.
+Each of those ${count(members)} nodes needs ${count(memoryGB)} GB of memory and ${count(descriptors)} descriptors (C).`,
     members > NODES_MAX
       ? `**A ring holds only ${count(NODES_MAX)} nodes, so this load needs faster cores.**`
       : members > NODES_CHECKED &&
@@ -187,7 +183,7 @@ function times(results: Results): string {
       ),
     ]),
     builds([refill, restore, ...joins.map(({ run }) => run)]),
-    `Removing a dead machine with four nodes takes ${removal}. That assumes three racks, and that [the node which receives most](../reference/capacity.md#racks-and-vnodes) does so as fast as in a join.`,
+    `With [three racks](../reference/capacity.md#racks-and-vnodes), removing a dead machine with four nodes takes ${removal}.`,
   );
 }
 

@@ -2,10 +2,10 @@ import { GOAL_P99_MS } from '../../src/cli/bench/rate-search.js';
 import { casesOf, casesTable } from './cases.js';
 import { churn } from './churn.js';
 import { count, listOf, number, paragraphs, rounded, source, table, text } from './markdown.js';
-import { finished, processorOf, rowsWith, rowWith, type Results, type Row } from './results.js';
+import { finished, processorOf, rowsWith, rowWith, type Results } from './results.js';
 
 /** The passages of the main benchmarks: latency, availability and the long runs. */
-export const HEADLINES = { conditions, latency, work, availability, events, soak, churn };
+export const HEADLINES = { conditions, latency, work, availability, uncounted, soak, churn };
 
 /** What the line under each table leaves out. */
 function conditions(results: Results): string {
@@ -16,10 +16,7 @@ function conditions(results: Results): string {
 
 function latency(results: Results): string {
   const cases = casesOf(results, 'steady', 'variants', 'default-heap');
-  return casesTable(cases, 'rounds below 10 ms: | processor', ({ run, report }) => [
-    `${count(report.roundsBelowGoal)} of ${count(report.counted)}`,
-    processorOf(run),
-  ]);
+  return casesTable(cases, 'processor', ({ run }) => [processorOf(run)]);
 }
 
 function work(results: Results): string {
@@ -61,15 +58,14 @@ Of ${count(total.keys)} keys, ${count(total.wrongKeys)} broke a [consistency rul
   );
 }
 
-/** The calls of `availability` by event, and those that do not count. */
-function events(results: Results): string {
+/** The calls of `availability` that do not count. */
+function uncounted(results: Results): string {
   const run = finished(results, 'availability');
-  const cells = (row: Row) => [row.calls, row.failed, row.slowestMs].map(count);
-  const rows = [
-    ...rowsWith(run, 'planned').map((row) => [`\`${text(row.event)}\``, ...cells(row)]),
-    ...rowsWith(run, 'group').map((row) => [`not counted: ${text(row.group)}`, ...cells(row)]),
-  ];
-  return paragraphs(table('event | calls: | failed: | slowest, ms:', rows), source(run));
+  const rows = rowsWith(run, 'group').map((row) => [
+    text(row.group),
+    ...[row.calls, row.failed, row.slowestMs].map(count),
+  ]);
+  return paragraphs(table('not counted | calls: | failed: | slowest, ms:', rows), source(run));
 }
 
 export function soakOf(results: Results) {

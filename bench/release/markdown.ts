@@ -63,9 +63,15 @@ export function builds(runs: readonly Run[]): string {
 
 /** Names the version, the processor and the command of each run. */
 export function source(...runs: readonly Run[]): string {
-  const each = [...new Set(runs)].map((run) => `${buildOf(run)}: \`${run.command}\``);
-  if (each.length === 1) return `Measured with ${each.join()}.`;
-  return paragraphs('Measured with:', each.map((line) => `- ${line}`).join('\n'));
+  const all = [...new Set(runs)];
+  const groups = [...new Set(all.map(buildOf))].map((build) => {
+    const commands = all
+      .filter((run) => buildOf(run) === build)
+      .map(({ command }) => `\`${command}\``);
+    if (commands.length === 1) return `Measured with ${build}: ${commands.join()}.`;
+    return paragraphs(`Measured with ${build}:`, commands.map((one) => `- ${one}`).join('\n'));
+  });
+  return paragraphs(...groups);
 }
 
 /** Says how many operations failed, given their counts. */

@@ -78,12 +78,11 @@ function core(results: Results): string {
 function withoutShare(run: Run): string {
   const fixed = caseOf(run, 'steady');
   if (hasSearch(run) || !isMeasured(fixed)) return `The search with ${buildOf(run)} has no result.`;
-  return `Without a search, ${buildOf(run)} had a p99 of ${rounded(Math.max(...fixed.p99s))} ms at ${loadOf(rowWith(run, 'writes'))}: \`${run.command}\`.`;
+  return `Without a search, ${buildOf(run)} had a p99 of ${rounded(Math.max(...fixed.p99s))} ms at ${loadOf(rowWith(run, 'writes'))}, from memory.`;
 }
 
 function coreWork(results: Results): string {
-  return casesTable(nodeWork(results), 'share: | work, MB/s:', ({ report }) => [
-    text(report.share),
+  return casesTable(nodeWork(results), 'work, MB/s:', ({ report }) => [
     rounded(report.workMBPerSecond),
   ]);
 }

@@ -83,9 +83,20 @@ function paused(results: Results): string {
 function redis(results: Results): string {
   const run = finished(results, 'redis');
   const all = rowsWith(run, 'case');
-  const rows = all.map((row) => [text(row.case), count(row.perSecond), rounded(row.p99Ms)]);
+  const cells = (server: string, operations: readonly string[]) =>
+    operations.map((operation) => {
+      const name = new RegExp(`^${server} .*\\b${operation}\\b`);
+      return count(all.find((row) => name.test(text(row.case)))?.perSecond);
+    });
+  const rows = [
+    ...['serial', 'lww'].map((mode) => [
+      `\`${mode}\``,
+      ...cells(mode, ['SET', 'GET', 'put', 'get']),
+    ]),
+    ['Valkey', ...cells('Valkey', ['SET', 'GET'])],
+  ];
   return paragraphs(
-    table('operation | per second: | p99, ms:', rows),
+    table('server | `SET`/s: | `GET`/s: | library puts/s: | library gets/s:', rows),
     `${failures(all.map(({ failed }) => failed))} ${source(run)}`,
   );
 }

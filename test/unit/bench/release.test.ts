@@ -38,7 +38,7 @@ function caseOf(name: string, p99Ms: number, noResult?: string): Report {
     { rounds, operation: 'write', p99Ms: 1, failed: 0 },
     { rounds, operation: 'read', p99Ms },
   ]);
-  const facts = { counted: 5, roundsBelowGoal: 5, floorUs: 100, share: 0.25, workMBPerSecond: 7 };
+  const facts = { floorUs: 100, share: 0.25, workMBPerSecond: 7 };
   return { case: name, noResult, medianWriteP99Ms: 1, medianReadP99Ms: p99Ms, ...facts, rows };
 }
 
@@ -135,7 +135,7 @@ describe('the figures of a release', () => {
   it('size the cluster by the rate that one node held', () => {
     const nodesFor = (share: number): string =>
       passage('nodes', resultsOf(['core', coreOf(share)]));
-    expect(nodesFor(0.217)).toContain('|462|3|6|1,386|6|24,000|');
+    expect(nodesFor(0.217)).toContain('1,386 nodes needs 6 GB of memory and 24,000');
     expect(nodesFor(0.03)).toContain('needs faster cores');
   });
 
@@ -166,7 +166,7 @@ describe('the figures of a release', () => {
 
   it('show the work of one node, with its version and processor', () => {
     const table = passage('core-work', resultsOf(['core', coreOf(0.5)]));
-    for (const name of NODE_WORK) expect(table).toContain(`|\`${name}\`|1.0|5.0|0.25|7.0|`);
+    for (const name of NODE_WORK) expect(table).toContain(`|\`${name}\`|1.0|5.0|7.0|`);
     expect(table).toContain('kv 1.0.0 on Fast');
   });
 
@@ -261,9 +261,7 @@ describe('the figures of a release', () => {
     const work = runOf([caseOf('steady', 12), caseOf('scan', 68)]);
     expect(passage('work', { work })).not.toContain('`steady`');
     const results = resultsOf(['steady', steadyOf(900, SLOW, 8)], ['steady', steadyOf(300, FAST)]);
-    expect(passage('latency', results)).toContain(
-      '|8.0|5 of 5|Slow 1GHz|\n|`steady`|1.0|5.0|5 of 5|Fast|',
-    );
+    expect(passage('latency', results)).toContain('|8.0|Slow 1GHz|\n|`steady`|1.0|5.0|Fast|');
   });
 
   it('give no figure for a case in which the machine was too slow', () => {
