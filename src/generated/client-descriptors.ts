@@ -820,9 +820,11 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"now_ms","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"nowMs"},
             {"name":"entries","number":2,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.KeyState","jsonName":"entries"},
             {"name":"default_ttl_ms","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":0,"jsonName":"defaultTtlMs","proto3Optional":true},
+            {"name":"purged_until_ms","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":1,"jsonName":"purgedUntilMs","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_default_ttl_ms"},
+            {"name":"_purged_until_ms"},
           ],
         },
         {

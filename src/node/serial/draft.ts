@@ -1,4 +1,5 @@
 import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
 import { isPurgeable } from '../../core/repair/cut-offs.js';
 import { ballotAt, higherOf, isAbove, type QuorumState } from '../../core/serial/paxos-rules.js';
 import type {
@@ -195,8 +196,17 @@ export class Draft {
     if (command.kind === 'scan') return { kind: 'scanned', snapshot: this.#snapshot };
     if (command.kind === 'snapshot') {
       const entries = command.keys.map((key) => this.#stateOf(key, command.keysOnly));
-      const { defaultTtlMs } = this.#basis;
-      return { kind: 'snapshot', snapshot: { nowMs: this.#nowMs(), defaultTtlMs, entries } };
+      const { defaultTtlMs, quorumState } = this.#basis;
+      const nowMs = this.#nowMs();
+      // After the clocks were set back, the watermark is ahead of them, and would fail every WATCH.
+      const purgedUntilMs = Math.max(
+        0,
+        Math.min(quorumState.watermarkMs, nowMs - LIMITS.clientTotalMs),
+      );
+      return {
+        kind: 'snapshot',
+        snapshot: { nowMs, defaultTtlMs, purgedUntilMs, entries },
+      };
     }
     if (command.kind === 'read')
       return {

@@ -83,6 +83,7 @@ export class Batch {
   readonly #provisional: Provisional[] = [];
   /** The size of the commit, if every key gets a condition. */
   #bytes = 0;
+  #purgedUntilMs = 0;
 
   /** The jobs have at most 128 keys. In `lww` mode, several jobs must all have the same one. */
   constructor(jobs: readonly Job[], options: BatchOptions) {
@@ -136,6 +137,7 @@ export class Batch {
       if (!onlySets(job)) for (const key of job.keys) byName.set(byteText(key), key);
     const snapshot = await this.#snapshotOf([...byName.values()]);
     if (snapshot instanceof KvError) return snapshot;
+    this.#purgedUntilMs = snapshot.purgedUntilMs ?? 0;
     for (const [at, name] of [...byName.keys()].entries()) {
       const state = snapshot.entries[at]!;
       this.#states.set(name, state);
@@ -197,10 +199,12 @@ export class Batch {
 
   #hasChanged({ watched }: Job): boolean {
     if (watched === undefined) return false;
-    return watched.some(({ key, found, version }) => {
+    return watched.some(({ key, atMs, found, version }) => {
       const name = byteText(key);
       const state = this.#states.get(name);
       if (this.#changes.has(name) || state?.found !== found) return true;
+      // The key may have come and gone without a trace.
+      if (version === undefined && atMs <= this.#purgedUntilMs) return true;
       if (version === undefined || state.version === undefined) return version !== state.version;
       return compareVersions(version, state.version) !== 0;
     });

@@ -194,11 +194,7 @@ export class DataSession {
     const refusal = access.refusal('read', namespace);
     if (refusal !== undefined) return failureReply(refusal);
     try {
-      const watch = await extendWatch(
-        this.#watch,
-        { access, namespace, keys },
-        this.#options.timeoutMs,
-      );
+      const watch = await extendWatch(this.#watch, { access, namespace, keys }, this.#options);
       if (isErrorReply(watch)) return watch;
       this.#watch = watch;
       for (const key of keys) this.#unguarded.delete(byteText(key));

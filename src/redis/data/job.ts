@@ -41,6 +41,7 @@ export interface Step {
 /** A key as WATCH saw it. */
 export interface WatchedKey extends Pick<KeyState, 'found' | 'version'> {
   readonly key: Uint8Array;
+  readonly atMs: number;
 }
 
 /** A job that failed as a whole. `isPartial` if some of its keys were written in `lww` mode. */

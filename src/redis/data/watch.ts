@@ -1,5 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import { partitionOf } from '../../core/ring/token.js';
+import type { Clock } from '../../env/clock.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { equalBytes } from '../../stdx/bytes.js';
 import { errorReply, type ErrorReply } from '../reply.js';
@@ -34,7 +35,7 @@ export function atomicRefusal(keys: readonly Uint8Array[]): ErrorReply | undefin
 export async function extendWatch(
   watch: Watch | undefined,
   { access, namespace, keys }: Target & { readonly keys: readonly Uint8Array[] },
-  timeoutMs: number,
+  { clock, timeoutMs }: { readonly clock: Clock; readonly timeoutMs: number },
 ): Promise<Watch | ErrorReply> {
   const known = watch?.keys ?? [];
   if (known.length > 0 && watch?.namespace !== namespace) return OTHER_DATABASE;
@@ -53,9 +54,10 @@ export async function extendWatch(
       ? undefined
       : snapshotIn(await execute(access, snapshotRequest(namespace, added, true), timeoutMs));
   if (snapshot instanceof KvError) throw snapshot;
+  const atMs = snapshot?.nowMs ?? clock.wallMs();
   const states = added.map((key, at) => {
     const state = snapshot?.entries[at];
-    return { key, found: state?.found ?? false, version: state?.version };
+    return { key, atMs, found: state?.found ?? false, version: state?.version };
   });
   return { namespace, keys: [...known, ...states] };
 }

@@ -100,10 +100,16 @@ export function decodeSnapshotQuery(
   return { key: keys[0] ?? EMPTY, keys, keysOnly };
 }
 
-export function encodeSnapshot({ nowMs, defaultTtlMs, entries }: PartitionSnapshot): Uint8Array {
+export function encodeSnapshot({
+  nowMs,
+  defaultTtlMs,
+  purgedUntilMs,
+  entries,
+}: PartitionSnapshot): Uint8Array {
   return Snapshot.encode({
     nowMs,
     defaultTtlMs,
+    purgedUntilMs,
     entries: entries.map(({ found, value, version, expiresAtMs }) => ({
       found,
       value,
@@ -115,10 +121,13 @@ export function encodeSnapshot({ nowMs, defaultTtlMs, entries }: PartitionSnapsh
 
 /** @throws BadFrame if it is malformed */
 export function decodeSnapshot(bytes: Uint8Array): PartitionSnapshot {
-  const { nowMs, defaultTtlMs, entries } = bounded(bytes, 'snapshot', () => Snapshot.decode(bytes));
+  const { nowMs, defaultTtlMs, purgedUntilMs, entries } = bounded(bytes, 'snapshot', () =>
+    Snapshot.decode(bytes),
+  );
   return {
     nowMs,
     defaultTtlMs,
+    purgedUntilMs,
     entries: entries.map(({ found, value, version, expiresAtMs }) => ({
       found,
       value: value && keptBytes(value),

@@ -229,7 +229,11 @@ export interface Snapshot {
   /** In the order of the query's keys. */
   readonly entries: readonly KeyState[];
   /** The namespace's time to live. */
-  readonly defaultTtlMs?: number | undefined;
+  readonly defaultTtlMs?:
+    | number
+    | undefined;
+  /** A key without a version may have had a value until this time. Unix time in milliseconds. */
+  readonly purgedUntilMs?: number | undefined;
 }
 
 export interface KeyState {
@@ -1547,7 +1551,7 @@ export const SnapshotQuery: MessageFns<SnapshotQuery> = {
 };
 
 function createBaseSnapshot(): Snapshot {
-  return { nowMs: 0, entries: [], defaultTtlMs: undefined };
+  return { nowMs: 0, entries: [], defaultTtlMs: undefined, purgedUntilMs: undefined };
 }
 
 export const Snapshot: MessageFns<Snapshot> = {
@@ -1560,6 +1564,9 @@ export const Snapshot: MessageFns<Snapshot> = {
     }
     if (message.defaultTtlMs !== undefined) {
       writer.uint32(24).uint64(message.defaultTtlMs);
+    }
+    if (message.purgedUntilMs !== undefined) {
+      writer.uint32(32).uint64(message.purgedUntilMs);
     }
     return writer;
   },
@@ -1599,6 +1606,14 @@ export const Snapshot: MessageFns<Snapshot> = {
             }
 
             message.defaultTtlMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.purgedUntilMs = longToNumber(reader.uint64());
             continue;
           }
         }
