@@ -80,9 +80,11 @@ function newRestore() {
   return { step, load };
 }
 
-function headsOn(name: string): number {
+const headsOn = (name: string) => stateOn(name, 'head');
+
+function stateOn(name: string, kind: keyof typeof STATE_KIND): number {
   const keys = cluster.machine(name).disk.keys(SHARD_FOLDER, STATE_KEYS);
-  return keys.filter((key) => decodeStateKey(key)?.kind === STATE_KIND.head).length;
+  return keys.filter((key) => decodeStateKey(key)?.kind === STATE_KIND[kind]).length;
 }
 
 describe('an expired value', () => {
@@ -231,6 +233,26 @@ it('a lone machine decides serial writes after an outage that outlasts the hint 
   await putExpiring('later', 'serial');
   await untilPurged('later', 2 * BOUND_MS);
   expect(await run({ kind: 'get', ...about })).toMatchObject({ found: true });
+});
+
+it('a request id outlasts the purge of its key and its head, also on new owners', async () => {
+  await boot(3);
+  await create('serial', 'serial');
+  const key = utf8Encode('counter');
+  const writes = [{ kind: 'add', key, amount: 1n, ttlMs: TTL_MS }] as const;
+  const about = { namespace: 'serial', level: '', trace: false, version: undefined };
+  const request = { kind: 'transact', key, id: 'once', conditions: [], writes, ...about } as const;
+  const add = () =>
+    cluster.run(new Promise((resolve) => cluster.at('n1').node.execute(request, 2_000, resolve)));
+  expect(await add()).toMatchObject({ repeated: false });
+  await pass(BOUND_MS);
+  expect([holders('counter'), headsOn('n1')]).toEqual([[], 0]);
+  for (const name of ['n4', 'n5']) await cluster.join(name);
+  for (const node of ['n2', 'n3']) await cluster.change('n1', { action: 'leave', node });
+  await cluster.change('n1', { action: 'commit' });
+  await cluster.planEnds();
+  expect(await add()).toMatchObject({ repeated: true });
+  for (const name of ['n4', 'n5']) expect(stateOn(name, 'receipt')).toBe(1);
 });
 
 it('a cancelled restore holds the purge back, so that it can be resumed', async () => {
