@@ -51,13 +51,12 @@ export function checkEarlyPurgeChange(
 export function notesOnWindow(
   view: ClusterView,
   away: readonly string[],
-  formerMs: number,
+  { before, after }: Readonly<Record<'before' | 'after', ClusterSettings>>,
 ): readonly string[] {
-  const { settings, namespaces } = view.metadata;
-  if (!purgesEarly(settings) || settings.hintWindowMs <= formerMs) return [];
-  if (away.length === 0 || !couldPurge(view, away, namespaces)) return [];
+  if (!purgesEarly(after) || after.hintWindowMs <= before.hintWindowMs) return [];
+  if (away.length === 0 || !couldPurge(view, away, view.metadata.namespaces)) return [];
   return [
-    `${namesText(away)} could go on purging by the former hint-window, and then ignore hints that are older than it.`,
+    `${namesText(away)} could go on purging by the former hint-window, and then ignore hints that are older than it. After a disk fault or a move, such a hint could revive an expired key.`,
   ];
 }
 

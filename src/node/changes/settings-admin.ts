@@ -76,7 +76,11 @@ export class SettingsAdmin {
     if (call.dryRun) {
       await this.#checkMembers(view, wanted, attempt);
       const noWayBack = wayBackNotice('metadata', minFormat, FEATURES.settings.format);
-      return { noWayBack, ...this.#viewOf(view, before, wanted) };
+      const isLonger = purgesEarly(wanted) && wanted.hintWindowMs > before.hintWindowMs;
+      const away = isLonger ? await this.#behind(view, attempt) : [];
+      const tried = this.#viewOf(view, before, wanted);
+      const notes = [...tried.notes, ...notesOnWindow(view, away, { before, after: wanted })];
+      return { noWayBack, ...tried, notes };
     }
     const changed = await (wanted.graceMs > before.hintWindowMs
       ? this.#commit(edits, attempt)
@@ -84,7 +88,7 @@ export class SettingsAdmin {
     await pause(clock, SPREAD_MS);
     const behind = await this.#behind(changed, attempt);
     const shown = this.#viewOf(changed, before, wanted);
-    const notes = [...shown.notes, ...notesOnWindow(changed, behind, before.hintWindowMs)];
+    const notes = [...shown.notes, ...notesOnWindow(changed, behind, { before, after: wanted })];
     return { ...shown, behind, notes };
   }
 

@@ -210,8 +210,11 @@ it('a longer hint window warns if all owners of a range may be out of reach', as
   await cluster.run(admin().namespaces.change({ action: 'create', namespace }, 5_000));
   expect((await set({ 'hint-window': '2m' })).notes).toEqual([]);
   await cluster.lose('n3');
-  const { notes } = await set({ 'hint-window': '3m' });
-  expect(notes).toEqual([expect.stringContaining('n3 could go on purging by the former')]);
+  for (const dryRun of [true, false]) {
+    const call = { values: { 'hint-window': '3m' }, dryRun };
+    const { notes } = await cluster.run(admin().settings.call(call, 5_000));
+    expect(notes).toEqual([expect.stringContaining('n3 could go on purging by the former')]);
+  }
 });
 
 it('a lone machine decides serial writes after an outage that outlasts the hint window', async () => {
