@@ -64,3 +64,17 @@ export interface SimReport {
   readonly history: readonly HistoryOperation[];
   readonly timeline: readonly TimelineEntry[];
 }
+
+/** Counts client operations by outcome. Unfinished ones count only towards the total. */
+export function operationTally(history: readonly HistoryOperation[]): SimReport['operations'] {
+  let acknowledged = 0;
+  let failed = 0;
+  let unknown = 0;
+  for (const { end } of history) {
+    if (end === undefined) continue;
+    if (end.result.kind !== 'failed') acknowledged += 1;
+    else if (end.result.outcome === 'unknown') unknown += 1;
+    else failed += 1;
+  }
+  return { total: history.length, acknowledged, failed, unknown };
+}

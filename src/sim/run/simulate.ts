@@ -1,32 +1,24 @@
 import { KvError } from '../../core/errors.js';
-import { forgottenAgeMs } from '../../core/repair/forgotten-age.js';
-import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
-import { type ClusterSettings } from '../../core/settings.js';
 import type { Random } from '../../env/random.js';
 import { checkHistory } from '../check/check-history.js';
-import { replicationOf, withLinks } from '../data-centres/layout.js';
 import { LevelWatch } from '../data-centres/level-watch.js';
 import { CALLS_MS } from '../faults/aftermath.js';
 import { destroysRecords } from '../faults/fault-parts.js';
 import type { ScheduledFault } from '../faults/fault.js';
 import { FaultInjector } from '../faults/injector.js';
-import { dcOf, hostOf, rackOf } from '../faults/machine-list.js';
-import { randomSchedule } from '../faults/random-schedule.js';
+import { dcOf } from '../faults/machine-list.js';
 import { FeedWatch } from '../feed/feed-watch.js';
-import type { DiskStep } from '../memory-storage.js';
-import type { NetworkOptions } from '../network.js';
 import { Scheduler } from '../scheduler.js';
 import { SerialWorkload } from '../serial/serial-workload.js';
 import { RedisWorkload } from '../redis/redis-workload.js';
 import { SiblingsWorkload } from '../siblings/siblings-workload.js';
-import { SimCluster } from '../sim-cluster.js';
+import type { SimCluster } from '../sim-cluster.js';
 import type { SimProcess } from '../sim-process.js';
 import { HotBursts } from '../traffic/hot-bursts.js';
 import { RouterOperator } from '../traffic/router-operator.js';
 import { trafficCounts } from '../traffic/traffic-counts.js';
 import { unaryCaller } from '../traffic/unary-caller.js';
 import { watchClocks } from '../workload/clock-watch.js';
-import type { HistoryOperation } from '../workload/history.js';
 import { KeySpace, pick } from '../workload/key-space.js';
 import { HistoryRecorder } from '../workload/recorder.js';
 import { SimClient } from '../workload/sim-client.js';
@@ -38,9 +30,10 @@ import { DirectWatch } from './direct-watch.js';
 import { FailingRepairs } from './failing-repairs.js';
 import { Findings } from './findings.js';
 import { hasForgetDrill } from './forget-drill.js';
-import { DRILL_RESERVE_BYTES, FullDiskDrill } from './full-disk-drill.js';
+import { FullDiskDrill } from './full-disk-drill.js';
 import { HealDrill } from './heal-drill.js';
 import { HintWatch } from './hint-watch.js';
+import { checkIdle } from './idle-queues.js';
 import { IndexWatch } from './index-watch.js';
 import { KeyWatch } from './key-watch.js';
 import { LateCopies } from './late-copies.js';
@@ -49,10 +42,10 @@ import { MetadataWatch } from './metadata-watch.js';
 import type { ModeClient, ModeWorkload } from './mode-workload.js';
 import { Monitor } from './monitor.js';
 import { Operator } from './operator.js';
-import type { SimReport } from './report.js';
+import { operationTally, type SimReport } from './report.js';
 import { RingOperator } from './ring-operator.js';
 import { EndedByGuard, RunGuard } from './run-guard.js';
-import { cacheBytesOf, settingsOf, withEarlyPurge } from './settings-of.js';
+import { clusterOf, diskMs, scheduleOf } from './set-up.js';
 import type { SimHost, SimOptions } from './sim-options.js';
 import { checkStuckClocks } from './stuck-clocks.js';
 import { Supervisor } from './supervisor.js';
@@ -484,118 +477,4 @@ class Simulation {
       timeline: this.#timeline.lines(),
     };
   }
-}
-
-function clusterOf(scheduler: Scheduler, options: SimOptions): SimCluster {
-  const { seed, graceMs, hosts, racks, dcs = 1 } = options;
-  const cluster = new SimCluster(scheduler, chanceOf(seed, 'cluster').nextU32());
-  cluster.startOptions = {
-    cacheBytes: options.cacheBytes ?? cacheBytesOf(seed),
-    ...logOrderOf(seed),
-    ...(options.fullDisks === true && { diskReserveBytes: DRILL_RESERVE_BYTES }),
-  };
-  cluster.settings = settingsOf(chanceOf(seed, 'settings'), graceMs);
-  if (options.churn === true) cluster.settings = withEarlyPurge(cluster.settings);
-  // Without faults, the purge must not rely on the simulator's short repair cycle.
-  if (options.churn === true && options.faults === 'none')
-    cluster.startOptions = { ...cluster.startOptions, repairCycleMs: REPAIR_LIMITS.cycleMs };
-  cluster.network.options = networkOf(chanceOf(seed, 'network'));
-  // The cost doubles the simulator's events, so only some seeds have it.
-  if (seed % 4 === 0) cluster.cpu = { eventMs: 0.1, bytesPerMs: 100_000 };
-  cluster.locationOf = (name) => ({
-    host: hostOf(name, hosts),
-    rack: `rack${rackOf(name, racks)}`,
-    dc: dcOf(name, dcs),
-  });
-  if (dcs === 1) return cluster;
-  const defaultReplicationFactor = replicationOf(chanceOf(seed, 'replication'));
-  cluster.settings = { ...cluster.settings, defaultReplicationFactor };
-  cluster.network.options = withLinks(cluster.network.options, dcs);
-  cluster.network.rules.dcOf = (name) => dcOf(name, dcs);
-  return cluster;
-}
-
-function scheduleOf(
-  { seed, nodes, dcs, clients, minutes, faults }: SimOptions,
-  settings: ClusterSettings,
-): readonly ScheduledFault[] {
-  if (typeof faults !== 'string') return faults;
-  // Some faults outlast the earliest purge.
-  const graceMs = Math.min(settings.graceMs, forgottenAgeMs(settings));
-  const random = chanceOf(seed, 'schedule');
-  const durationMs = minutes * MINUTE_MS;
-  return randomSchedule({ random, intensity: faults, nodes, dcs, clients, durationMs, graceMs });
-}
-
-/** Time allowed for all requests to finish and all queues to empty once the workload stops. */
-const IDLE_MS = 10_000;
-const QUEUES = ['kv_node_queue_bytes', 'kv_store_queue_bytes'] as const;
-
-/**
- * Checks that all queues empty after the last operation. No simulated load reaches the queue
- * bounds, so a leaked request or byte budget would otherwise go unnoticed.
- */
-async function checkIdle(world: World, findings: Findings): Promise<void> {
-  if (await world.cluster.scheduler.reached(() => busyQueues(world).length === 0, IDLE_MS)) return;
-  for (const queue of busyQueues(world))
-    findings.add('queue-over-bound', `${queue} bytes after ${IDLE_MS} ms without requests`);
-}
-
-function busyQueues({ cluster }: World): readonly string[] {
-  return cluster.running().flatMap(({ machine, metrics }) =>
-    QUEUES.flatMap((name) => {
-      const bytes = metrics.value(name);
-      return bytes === 0 ? [] : [`${name} of ${machine.name} is ${bytes}`];
-    }),
-  );
-}
-
-/** Counts client operations by outcome. Unfinished ones count only towards the total. */
-function operationTally(history: readonly HistoryOperation[]): SimReport['operations'] {
-  let acknowledged = 0;
-  let failed = 0;
-  let unknown = 0;
-  for (const { end } of history) {
-    if (end === undefined) continue;
-    if (end.result.kind !== 'failed') acknowledged += 1;
-    else if (end.result.outcome === 'unknown') unknown += 1;
-    else failed += 1;
-  }
-  return { total: history.length, acknowledged, failed, unknown };
-}
-
-/** Gives each link its own base latency. One message in a hundred takes up to 20 ms longer. */
-function networkOf(random: Random): NetworkOptions {
-  const bases = new Map<string, Map<string, number>>();
-  const baseOf = (from: string, to: string): number => {
-    const known = bases.get(from) ?? new Map<string, number>();
-    if (known.size === 0) bases.set(from, known);
-    const baseMs = known.get(to) ?? 0.1 + random.nextFloat() * 1.4;
-    if (!known.has(to)) known.set(to, baseMs);
-    return baseMs;
-  };
-  return {
-    latencyMs: (from, to) => {
-      const draw = random.nextFloat();
-      const jitter = 1 + draw * draw * 2;
-      const tailMs = draw > 0.99 ? random.nextFloat() * 20 : 0;
-      return baseOf(from, to) * jitter + tailMs;
-    },
-    loss: () => 0,
-  };
-}
-
-/**
- * A disk operation takes under a millisecond, except that one in two hundred takes up to 30 ms. Half
- * of the reads find their bytes in memory, and return without waiting.
- */
-function diskMs(random: Random, step: DiskStep): number {
-  const draw = random.nextFloat();
-  if (step === 'read' && draw < 0.5) return 0;
-  return draw > 0.995 ? random.nextFloat() * 30 : 0.05 + draw * 0.5;
-}
-
-/** With few large values, a source would never read its log in order. Most seeds therefore make it. */
-function logOrderOf(seed: number) {
-  return seed % 4 === 0 ? {} : { logOrder: { logBytesPerRecord: Infinity, windowBytes: 32_768 } };
 }
