@@ -164,7 +164,7 @@ export const ALERTS = {
   },
   KV_TOMBSTONES_PILE_UP: {
     means: "A node's tombstones take more space than its live data, and over a tenth of its disk.",
-    next: 'Remove the obstacle that the alert names; `kv storage tombstones` has the details.',
+    next: 'Remove the obstacle that the alert names; start with the commands that it suggests.',
     // Every replica is available, and a disk that fills has its own alerts.
     degrades: 'never',
   },

@@ -200,7 +200,7 @@ export function estimateText({ ms, bytesPerSecond, basis, plan }: MoveEstimate):
 export function freedText({ bytes, nodes, ms }: FreedSpace): string {
   const when =
     ms === undefined
-      ? 'only with later writes or kv compact, because each node loses little'
+      ? 'only with later writes or a manual compaction, because each node loses little'
       : `some ${formatElapsed(ms)} after the plan ends`;
   return `about ${formatSize(bytes)} on ${namesText(nodes, { max: 4 })}, ${when}`;
 }

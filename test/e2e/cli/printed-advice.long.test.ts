@@ -85,11 +85,9 @@ const COMMAND = /^(?:try: | {5})?((?:npx )?kv .*)$/;
 /** A failed handshake is explained in one line, because programs and peers log only the message. */
 const ONE_LINE = /^(?:rpc\/handshake-problem|core\/security\/tls-required|core\/caller-advice)\.ts/;
 
-/** Texts that are one line by design and must name a command: alerts, jobs, plans, refusals. */
+/** Texts that are one line by design and must name a command: jobs, progress, refusals. */
 const NAMES_A_COMMAND = [
-  'core/alert-codes.ts',
   'wording/cleanup-job.ts',
-  'wording/plan-text.ts',
   'cli/rebalance/join-progress.ts',
   'core/rebalance/staged-refusal.ts',
   'node/rebalance/request-refusals.ts',
