@@ -11,10 +11,9 @@ import { DataSet } from '../../support/data-set.js';
 import { changeWhenAccepted, hasNoPlan, request } from '../../support/plans.js';
 import { SCRATCH } from './processes.js';
 import type { Result } from './results.js';
-import { askAll, leadIn, roundsOf, until, warmUp, type Stage } from './rounds.js';
+import { askAll, LEAD_IN_MS, leadIn, roundsOf, until, warmUp, type Stage } from './rounds.js';
 
 const POLL_MS = 1_000;
-const LEAD_IN_MS = 1_000;
 const SETTLE_MS = 10_000;
 const SYNC_TIMEOUT_MS = 60_000;
 /** The most data that a node misses at once. It is below the limit for one node's hints. */
@@ -25,21 +24,18 @@ const RECORD_BYTES = 48;
 
 /** Work that runs beside kv's rounds. It stops for the floor's, or kv would decide which count. */
 interface Background {
-  /** Whether it loads the disk so much that the hypervisor takes CPU time for it. */
-  readonly movesData?: boolean;
-  start(): Promise<void> | void;
+  start?(): Promise<void> | void;
   /** Keeps the work going, and returns a counter of its bytes. */
   poll(): Promise<number>;
   stop?(): Promise<void> | void;
 }
 
 /** Measures rounds that each begin once the work is under way. */
-async function during(stage: Stage, work: Background): Promise<Result> {
+export async function during(stage: Stage, work: Background): Promise<Result> {
   /** The bytes of work in each second of each round. */
   const worked: number[][] = [];
-  const working = { ...stage, movesData: work.movesData ?? false };
-  const rounds = await roundsOf(working, stage.options.rounds, async (measure) => {
-    await work.start();
+  const rounds = await roundsOf(stage, stage.options.rounds, async (measure) => {
+    await work.start?.();
     const first = await work.poll();
     let bytes = first;
     leadIn(stage);
@@ -88,16 +84,15 @@ export async function repair(stage: Stage): Promise<Result> {
   const roundBytes = bytesIn(options.roundMs + 2 * LEAD_IN_MS);
   const wantedBytes = bytesIn(options.warmUpMs) + roundBytes * options.rounds;
   const keys = Math.ceil(Math.min(MISSED_BYTES_MAX, wantedBytes) / options.valueBytes);
-  const signalAll = (signal: string) => cluster.pids.forEach((pid) => process.kill(pid, signal));
   const hints = (action: HintsAction) =>
     Promise.all(cluster.endpoints.slice(0, 2).map((node) => admin.hints(node, action, 'n3')));
   const loadOf = async (at: number): Promise<number> =>
     (await admin.askNode(cluster.endpoints[at]!, (node, ms) => node.storage(ms))).shards[0]!
       .loadBytes;
   let outages = 0;
-  return await during(stage, {
+  const pausing = { ...stage, pausesNodes: true };
+  return await during(pausing, {
     async start() {
-      signalAll('SIGCONT');
       if ((await loadOf(0)) - (await loadOf(2)) >= roundBytes) return;
       await until('earlier hints', async () => (await hints('resume')).every((n) => n.hints === 0));
       await hints('pause');
@@ -107,8 +102,7 @@ export async function repair(stage: Stage): Promise<Result> {
       await warmUp(stage);
     },
     poll: () => loadOf(2),
-    stop: () => signalAll('SIGSTOP'),
-  }).finally(() => signalAll('SIGCONT'));
+  });
 }
 
 /** Scans all values, again and again. */
@@ -187,8 +181,8 @@ async function duringPlans(stage: Stage, kind: 'join' | 'decommission'): Promise
     );
   await finish();
   let [bytes, lastTotal] = [0, 0];
-  return await during(stage, {
-    movesData: true,
+  const moving = { ...stage, movesData: true };
+  return await during(moving, {
     async start() {
       if (!(await steer('resume'))) await begin(kind);
       lastTotal = await totalBytes();
@@ -223,8 +217,8 @@ export function backup(stage: Stage): Promise<Result> {
     const bytesPerSecond = options.backupBytesPerSecond;
     await call({ action: 'create', order: { dir, to, namespaces: [], bytesPerSecond } });
   };
-  return during(stage, {
-    movesData: true,
+  const moving = { ...stage, movesData: true };
+  return during(moving, {
     start,
     async poll() {
       const { state, parts, error } = await call({ action: 'status' });

@@ -1,6 +1,5 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { GOAL_P99_MS, RateSearch } from '../../../src/cli/bench/rate-search.js';
 import { devLogin } from '../../../src/cli/dev/dev-dir.js';
 import { loadTls } from '../../../src/cli/security/load-login.js';
 import { asError } from '../../../src/stdx/as-error.js';
@@ -10,20 +9,26 @@ import { printReport } from '../../support/report.js';
 import { backup, collection, decommission, join as joining, repair, scan } from './background.js';
 import { COLD_FLAGS, disk } from './disk.js';
 import { probeOwnCore } from './own-core.js';
-import { parseOptions, type Options } from './options.js';
+import { parseOptions, ratesOf, type Options } from './options.js';
 import { startClient, startFloor, type Layout, type Side } from './processes.js';
 import { printResult, type Result } from './results.js';
-import { leadIn, measure, p99sOf, roundsOf, warmUp, type Round, type Stage } from './rounds.js';
+import { leadIn, measure, roundsOf, warmUp, type Round, type Stage } from './rounds.js';
 
 const AFTER_IDLE_MS = 6_000;
 const AFTER_RESTART_MS = 30_000;
 const FLOOR_WARM_UP_MS = 5_000;
-const SEARCH_MAX_ROUNDS = 30;
 /** The record cache holds at most this share of the data, so that most reads miss it. */
 const CACHED_SHARE = 3 / 16;
 const CACHE_MAX_BYTES = 96 * 1024 * 1024;
 
-type Case = (stage: Stage) => Promise<Result | undefined>;
+export type Case = (stage: Stage) => Promise<Result>;
+
+export interface Suite extends Layout {
+  /** The cases, in order. Those of a group share a cluster. */
+  readonly groups: readonly Readonly<Record<string, Case>>[];
+  /** Brings a loaded cluster into the state in which its cases run. */
+  readonly age?: (stage: Stage) => Promise<void>;
+}
 
 const steady: Case = async (stage) => ({
   rounds: await roundsOf(stage, stage.options.rounds, (run) => run(stage.options.roundMs)),
@@ -37,7 +42,7 @@ const defaultHeap: Case = async (stage) => {
   return await steady(own).finally(() => client.kill());
 };
 
-const idle: Case = async (stage) => {
+export const idle: Case = async (stage) => {
   const { repeats, idleMs, floorMs } = stage.options;
   const rounds: Round[] = [];
   while (rounds.length < repeats) {
@@ -58,27 +63,9 @@ const restart: Case = async (stage) => ({
   }),
 });
 
-const search: Case = async ({ kv, floor, options }) => {
-  const { load, searchMs: durationMs } = options;
-  const rows = [];
-  for (const [store, side] of Object.entries({ kv, ...(floor && { floor }) })) {
-    const rates = new RateSearch(load.rate);
-    for (let i = 0; i < SEARCH_MAX_ROUNDS && !rates.holding; i++) {
-      const round = await measure(side, { ...load, rate: rates.rate, durationMs });
-      const p99Ms = Math.max(...p99sOf(round));
-      process.stderr.write(`  ${store}, ${rates.rate.toFixed(0)}/s: p99 ${p99Ms.toFixed(1)} ms\n`);
-      rates.evaluate({ p99Ms, behind: round.tally.failed + round.tally.missed > 0 });
-    }
-    const part = (share: number): number => Math.round(share * (rates.found ?? 0));
-    rows.push({ store, writes: part(load.writeShare), reads: part(1 - load.writeShare) });
-  }
-  printReport(`the highest rate that keeps p99 below ${GOAL_P99_MS} ms`, rows, options);
-  return undefined;
-};
-
-/** The cases that share a cluster. Those that leave garbage, a cold node or differences run last. */
-const GROUPS: readonly Readonly<Record<string, Case>>[] = [
-  { steady, 'default-heap': defaultHeap, idle, search, scan, backup, collection, restart, repair },
+/** The cases that leave garbage, a cold node or differences run last. */
+export const MISSION_GROUPS: Suite['groups'] = [
+  { steady, 'default-heap': defaultHeap, idle, scan, backup, collection, restart, repair },
   { join: joining, decommission },
   { disk },
   { tls: steady },
@@ -87,7 +74,7 @@ const GROUPS: readonly Readonly<Record<string, Case>>[] = [
 async function runGroup(
   cases: ReadonlyMap<string, Case>,
   options: Options,
-  { nodes, prepare, floor }: Layout & { readonly floor: Side | undefined },
+  { nodes, prepare, age, floor }: Suite & { readonly floor: Side | undefined },
 ): Promise<void> {
   const { keys, valueBytes, build, connections, json } = options;
   const isCold = cases.has('disk');
@@ -109,6 +96,7 @@ async function runGroup(
   const probe = options.hasOwnCore ? await probeOwnCore(cluster) : undefined;
   const kv = { servers: cluster, client, probe };
   const stage = { options, cluster, admin, data, floor, kv, clientSetup };
+  await age?.(stage);
   if (!isCold) await warmUp(stage);
   let base: Result | undefined;
   for (const [name, run] of cases) {
@@ -116,12 +104,8 @@ async function runGroup(
     const result = await run(stage);
     if (name === 'steady') base = result;
     const isCompared = name === 'idle' || name === 'restart';
-    if (result)
-      printResult(name, result, {
-        json,
-        rate: options.load.rate,
-        steady: isCompared ? base : undefined,
-      });
+    const { rate } = result.load ?? options.load;
+    printResult(name, result, { json, rate, steady: isCompared ? base : undefined });
   }
   client.kill();
   probe?.kill();
@@ -130,26 +114,23 @@ async function runGroup(
 }
 
 /** Runs the cases that `args` name, and exits, which ends all processes and removes their data. */
-export async function runCases(args: string[], layout: Layout): Promise<never> {
+export async function runCases(args: string[], suite: Suite): Promise<never> {
   for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(130));
   let options: Options | undefined;
   try {
-    const known = layout.nodes === 1 ? ['steady', 'idle', 'search'] : GROUPS.flatMap(Object.keys);
-    options = parseOptions(args, known);
+    options = parseOptions(args, suite.groups.flatMap(Object.keys));
     const { keys, valueBytes, load, cases, floorMs, warmUpMs } = options;
     if (options.hasOwnCore && cases.includes('tls'))
       throw new Error('the probe of --own-core has no certificate; run the case tls without it');
     const cacheBytes = Math.min(CACHE_MAX_BYTES, Math.floor(CACHED_SHARE * keys * valueBytes));
     process.env['KV_NODE_CACHE_SIZE'] ??= `${cacheBytes}B`;
-    const writes = Math.round(load.rate * load.writeShare);
-    const reads = Math.round(load.rate) - writes;
-    const row = { writes, reads, valueBytes, keys, nodes: layout.nodes, nodeJs: process.version };
+    const row = { ...ratesOf(load), valueBytes, keys, nodes: suite.nodes, nodeJs: process.version };
     printReport(`quorum operations a second on ${options.build}`, [row], options);
-    const floor = floorMs === 0 ? undefined : await startFloor(options, layout);
+    const floor = floorMs === 0 ? undefined : await startFloor(options, suite);
     if (floor) await measure(floor, { durationMs: Math.min(warmUpMs, FLOOR_WARM_UP_MS), ...load });
-    for (const group of GROUPS) {
+    for (const group of suite.groups) {
       const chosen = new Map(Object.entries(group).filter(([name]) => cases.includes(name)));
-      if (chosen.size > 0) await runGroup(chosen, options, { floor, ...layout });
+      if (chosen.size > 0) await runGroup(chosen, options, { floor, ...suite });
     }
   } catch (error) {
     process.stderr.write(`${asError(error).message}\n`);

@@ -1,6 +1,7 @@
-import { spawn } from 'node:child_process';
+import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { needProgram } from '../peers/contender.js';
+import type { RealCluster } from '../../support/real-cluster.js';
 import { cpuSeconds } from '../../support/usage.js';
 import { meanOf, type Result } from './results.js';
 import { askAll, measure, roundsOf, until, warmUp, type Stage } from './rounds.js';
@@ -27,6 +28,15 @@ while True:
     if select.select([0], [], [], 0.5)[0]: break
 `;
 
+/** Keeps the nodes' files out of the page cache, until the process that it returns or this one ends. */
+export async function startDropper(cluster: RealCluster): Promise<ChildProcess> {
+  const dropper = spawn('python3', ['-c', DROPPER, cluster.directoryOf('n?')], {
+    stdio: ['pipe', 'pipe', 'inherit'],
+  });
+  await once(dropper.stdout, 'data', { signal: AbortSignal.timeout(30_000) });
+  return dropper;
+}
+
 /** Measures reads whose values and index blocks come from the disk. It warms up on that path. */
 export async function disk(stage: Stage): Promise<Result> {
   const { cluster, kv, options } = stage;
@@ -36,11 +46,8 @@ export async function disk(stage: Stage): Promise<Result> {
     askAll(stage, (node, ms) => node.storageJob({ kind: 'flush', action, range: undefined }, ms));
   await flush('start');
   await until('a flush', async () => (await flush('status')).every((job) => job.state === 'done'));
-  const dropper = spawn('python3', ['-c', DROPPER, cluster.directoryOf('n?')], {
-    stdio: ['pipe', 'pipe', 'inherit'],
-  });
+  const dropper = await startDropper(cluster);
   try {
-    await once(dropper.stdout, 'data', { signal: AbortSignal.timeout(30_000) });
     const [beganMs, cpuBefore] = [performance.now(), cpuSeconds([dropper.pid ?? 0])];
     await warmUp(stage);
     const gets = rate * (1 - writeShare);

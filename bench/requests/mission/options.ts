@@ -21,7 +21,9 @@ const FLAGS = {
   'warm-up': text(30),
   repeats: text(3),
   idle: text(180),
-  'search-round': text(10),
+  shares: text('0.1,0.15,0.2,0.25,0.3,0.4,0.5,0.6,0.7,0.8,0.9,1,1.2,1.4,1.7,2'),
+  'search-round': text(5),
+  'work-rounds': text(5),
   'backup-rate': text(BACKUP_LIMITS.bytesPerSecond.default),
   size: text(MACHINE_LOAD.valueBytes),
   data: text('512MiB'),
@@ -51,10 +53,14 @@ export function parseOptions(args: string[], knownCases: readonly string[]) {
   if (writes + reads === 0) throw new BadOption('--writes or --reads must be above 0');
   const rounds = Math.max(1, Math.round((60 * positive('minutes')) / positive('round')));
   const valueBytes = sizeOf('--size', flags.size);
+  const shares = flags.shares.split(',').map((share) => positiveOf('--shares', share));
   return {
     cases,
     load: { rate: positive('share') * (writes + reads), writeShare: writes / (writes + reads) },
+    share: positive('share'),
+    shares: [...new Set(shares)].sort((a, b) => a - b),
     rounds,
+    workRounds: Math.ceil(positive('work-rounds')),
     roundMs: (60_000 * positive('minutes')) / rounds,
     floorMs: flags['no-floor'] ? 0 : 1_000 * positive('floor-round'),
     warmUpMs: 1_000 * numberOf('--warm-up', flags['warm-up']),
@@ -69,4 +75,10 @@ export function parseOptions(args: string[], knownCases: readonly string[]) {
     hasOwnCore: flags['own-core'],
     json: flags.json,
   };
+}
+
+/** The writes and reads a second of a load. */
+export function ratesOf({ rate, writeShare }: Options['load']) {
+  const writes = Math.round(rate * writeShare);
+  return { writes, reads: Math.round(rate) - writes };
 }

@@ -2,10 +2,13 @@ import { GOAL_P99_MS } from '../../../src/cli/bench/rate-search.js';
 import { Tally } from '../../../src/cli/bench/tally.js';
 import { printReport } from '../../support/report.js';
 import { counts, hasResult } from './counting.js';
+import type { Options } from './options.js';
 import { p99sOf, type Measured, type Round } from './rounds.js';
 
 export interface Result {
   readonly rounds: readonly Round[];
+  /** If it is not that of the options. */
+  readonly load?: Options['load'];
   readonly facts?: Readonly<Record<string, number>>;
   /** Why the rounds do not show what the case is about. */
   readonly flaw?: string | undefined;
@@ -57,7 +60,7 @@ export function printResult(
 }
 
 /** Figures that one stall cannot decide: the median round, and how many rounds met the target. */
-function repeating(rounds: readonly Measured[]): Record<string, number> {
+export function repeating(rounds: readonly Measured[]) {
   const medianOf = (all: readonly number[]): number =>
     all.toSorted((a, b) => a - b)[Math.floor(all.length / 2)] ?? NaN;
   const p99s = rounds.map(p99sOf);
@@ -91,6 +94,6 @@ function rowsOf(label: string, rounds: readonly Measured[], steady: readonly Mea
   });
 }
 
-function rounded(figures: Readonly<Record<string, number>>): Record<string, number> {
+export function rounded(figures: Readonly<Record<string, number>>): Record<string, number> {
   return Object.fromEntries(Object.entries(figures).map(([k, v]) => [k, Number(v.toFixed(2))]));
 }

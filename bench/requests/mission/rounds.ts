@@ -11,6 +11,7 @@ import type { Options } from './options.js';
 import { answer, type Side } from './processes.js';
 
 const WAIT_MS = 180_000;
+export const LEAD_IN_MS = 1_000;
 
 /** A loaded cluster, and all that a case needs to measure it. */
 export interface Stage {
@@ -21,6 +22,10 @@ export interface Stage {
   readonly kv: Side;
   readonly clientSetup: ClientSetup;
   readonly floor: Side | undefined;
+  /** Stops the nodes during the floor's rounds, in which their work would otherwise go on. */
+  readonly pausesNodes?: boolean;
+  /** Whether the nodes load the disk so much that the hypervisor takes CPU time for it. */
+  readonly movesData?: boolean;
 }
 
 export type Measured = Awaited<ReturnType<typeof measure>>;
@@ -65,13 +70,19 @@ export function p99sOf({ tally }: Measured): number[] {
 
 /** Runs `count` rounds of kv, each between two of the floor. */
 export async function roundsOf(
-  { kv, floor, options, movesData = false }: Stage & { readonly movesData?: boolean },
+  { kv, floor, options, pausesNodes, movesData = false }: Stage,
   count: number,
   run: (measureFor: (durationMs: number) => Promise<Measured>) => Promise<Measured>,
 ): Promise<Round[]> {
   const { load, floorMs } = options;
-  const floorRound = async (): Promise<Measured[]> =>
-    floor === undefined ? [] : [await measure(floor, { durationMs: floorMs, ...load })];
+  const floorRound = async (): Promise<Measured[]> => {
+    if (floor === undefined) return [];
+    const paused = pausesNodes === true ? kv.servers.pids : [];
+    for (const pid of paused) process.kill(pid, 'SIGSTOP');
+    const round = await measure(floor, { durationMs: floorMs, ...load });
+    for (const pid of paused) process.kill(pid, 'SIGCONT');
+    return [round];
+  };
   const listed = (all: number[]): string => all.map((ms) => ms.toFixed(1)).join('/') || '-';
   const rounds: Round[] = [];
   while (rounds.length < count) {
@@ -99,6 +110,11 @@ export async function warmUp({ kv, options }: Stage): Promise<void> {
 /** Starts an unmeasured load, which kv's next round continues without a gap. */
 export function leadIn({ kv, options }: Stage): void {
   kv.client.send({ durationMs: Infinity, ...options.load });
+}
+
+/** Ends that load where a round of the floor comes first. */
+export async function endLeadIn({ kv, options }: Stage): Promise<void> {
+  await measure(kv, { durationMs: LEAD_IN_MS, ...options.load });
 }
 
 export function askAll<T>(

@@ -27,5 +27,8 @@ it.each([
   ['store --only nothing', '--only'],
   ['dashboard --frames many', '--frames'],
   ['mission --case nothing', 'nothing'],
+  ['node-share --case join', 'join'],
+  ['node-share --shares 0.5,most', '--shares'],
+  ['node-share --work-rounds 0', '--work-rounds'],
   ['size --only nothing', '--only'],
 ])('"%s" is refused in one line', expectRefusal);
