@@ -50,6 +50,8 @@ export interface GroupRepairOptions {
   readonly isRequested?: boolean | undefined;
   /** The repair runs only to purge expired values, and reads no deletes. */
   readonly onlyExpired?: boolean | undefined;
+  /** The last repair ended with a purge, so this one need not begin with one. */
+  readonly isPurged?: boolean | undefined;
   /** The repair fails as soon as it finds a difference. */
   readonly expectsEqual?: boolean | undefined;
   /** Once it aborts, differing slots are repaired without waiting for writes in flight. */
@@ -186,12 +188,13 @@ export class GroupRepairs {
     const steps = { partners: queried, isPurge: watermarkMs > 0, pace: paces.bulkPace };
     const merges = holdsSets(view, group);
     const isRestoring = unfinishedByNode(view.metadata) !== undefined;
-    const { expectsEqual, hurry, onlyExpired } = options;
+    const { expectsEqual, hurry, onlyExpired, isPurged } = options;
     const known = {
       expectsEqual,
       hurry,
       expiredMs,
       onlyExpired,
+      isPurged,
       filled: options.copied?.filledOf(group),
     };
     const repair = new RangeRepair(

@@ -49,6 +49,8 @@ export interface RangeRepairPlan {
   readonly expiredMs?: number | undefined;
   /** The purges of this repair read no deletes. */
   readonly onlyExpired?: boolean | undefined;
+  /** The partners have purged up to their cut-offs. If that is wrong, more slots are listed. */
+  readonly isPurged?: boolean | undefined;
   /**
    * Indexes of the partners gaining the slots. They hold only writes made since the move started.
    */
@@ -150,7 +152,7 @@ export class RangeRepair {
 
   /** @throws KvError if a partner is unreachable, disagrees on ownership, or fails a request */
   async run(): Promise<RangeRepairResult> {
-    const { runs, partners, isWhole, isMoving = false } = this.#plan;
+    const { runs, partners, isWhole, isMoving = false, isPurged = false } = this.#plan;
     const startMs = this.#parts.nowMs();
     this.#step('begin');
     const begun = await this.#sendToAll({ kind: 'begin', runs }, 'begun');
@@ -161,7 +163,7 @@ export class RangeRepair {
       for (const run of expired) this.#expiredUpTo.raise(run, run.value);
     }
     const watermarks = this.#deletedUpTo.runs();
-    if (watermarks.length > 0 && !isMoving) await this.#settle(watermarks);
+    if (watermarks.length > 0 && !isMoving && !isPurged) await this.#settle(watermarks);
     this.#step('hash');
     const lost = begun.flatMap(({ hasLost }, partnerIndex) => (hasLost ? [partnerIndex] : []));
     const { handover } = this.#parts;

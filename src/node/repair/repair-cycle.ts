@@ -185,7 +185,10 @@ export class RepairCycle {
     const pressed = isPressing ? AbortSignal.abort() : this.#request.signal;
     const hurry = background?.isYielding ? undefined : pressed;
     const options = { signal: tasks.signal, bytesPerSecond: PACE.repair.max, hurry, ...purge };
-    const end = await repairs.run(next.group, { without: this.#listLeftToPlan(next), ...options });
+    // A purge reads the tombstones that it keeps, so two in each repair could not keep up with the writes.
+    const isPurged = purge !== undefined && next.failures === 0 && next.boots === boots;
+    const without = this.#listLeftToPlan(next);
+    const end = await repairs.run(next.group, { without, isPurged, ...options });
     next.doneMs = startMs;
     if (end === 'alone') return false;
     this.#count(end);

@@ -166,6 +166,22 @@ describe('an expired value', () => {
     expect(cluster.keysOn('n4')).toEqual(deleted.toSorted());
   });
 
+  it('is read once by each repair that it waits for', async () => {
+    await boot(3);
+    const entriesRead = () => cluster.at('n1').metrics.value('kv_node_repair_read_entries_total');
+    await putExpiring('first');
+    await untilPurged('first');
+    const before = entriesRead();
+    const keys = 200;
+    for (let i = 0; i < keys; i++) {
+      await putExpiring(`e${i}`);
+      await pass(500);
+    }
+    await untilPurged(`e${keys - 1}`);
+    // A tombstone waits for about four steps of half a window.
+    expect((entriesRead() - before) / keys).toBeLessThan(5);
+  });
+
   it('is not undone by an old hint or write on an owner without a watermark', async () => {
     await boot(4);
     const key = cluster.keyWhere('n1', (replicas) => !replicas.includes('n4'));
