@@ -49,6 +49,7 @@ interface ClusterOptions {
   readonly keptIn?: string;
   readonly redis?: boolean;
   readonly nodeFlags?: readonly string[];
+  readonly v8Flags?: readonly string[];
 }
 
 /**
@@ -58,11 +59,12 @@ interface ClusterOptions {
 export async function startRealCluster(
   count: number,
   launcher = join(ROOT, 'bin/run.js'),
-  { secure = false, keptIn, redis = false, nodeFlags = [] }: ClusterOptions = {},
+  { secure = false, keptIn, redis = false, nodeFlags = [], v8Flags = [] }: ClusterOptions = {},
 ): Promise<RealCluster> {
   const dir = resolve(keptIn ?? mkdtempSync(join(tmpdir(), 'kv-bench-')));
   mkdirSync(dir, { recursive: true });
-  const stage = new Stage(undefined, { dir, launcher, env: process.env, nodeOptions: NODE_ARGS });
+  const nodeOptions = [...v8Flags, ...NODE_ARGS];
+  const stage = new Stage(undefined, { dir, launcher, env: process.env, nodeOptions });
   // A benchmark that dies must not leave nodes behind.
   process.once('exit', () => {
     void stage.stop('SIGKILL');

@@ -6,6 +6,7 @@ import { asError } from '../../../src/stdx/as-error.js';
 import { DataSet, LongKeys } from '../../support/data-set.js';
 import { startRealCluster } from '../../support/real-cluster.js';
 import { printReport } from '../../support/report.js';
+import { ROOMY_HEAP } from '../../support/roomy-heap.js';
 import { backup, collection, decommission, join as joining, repair, scan } from './background.js';
 import { COLD_FLAGS, disk } from './disk.js';
 import { probeOwnCore } from './own-core.js';
@@ -74,7 +75,7 @@ export const MISSION_GROUPS: Suite['groups'] = [
 async function runGroup(
   cases: ReadonlyMap<string, Case>,
   options: Options,
-  { nodes, prepare, age, floor }: Suite & { readonly floor: Side | undefined },
+  { nodes, prepare, age, floor, v8Flags = [] }: Suite & { readonly floor: Side | undefined },
 ): Promise<void> {
   const { keys, valueBytes, build, connections, json } = options;
   const isCold = cases.has('disk');
@@ -83,6 +84,7 @@ async function runGroup(
     secure: cases.has('tls'),
     redis: options.hasOwnCore,
     nodeFlags: isCold ? COLD_FLAGS : [],
+    v8Flags,
   });
   prepare?.('client');
   process.stderr.write(`loading ${keys} values and warming up\n`);
@@ -92,7 +94,7 @@ async function runGroup(
   const tls = loadTls(devLogin(cluster.directoryOf('')));
   const store = { build, connections, options: { endpoints: cluster.endpoints, tls } };
   const clientSetup = { keys, valueBytes, isCold, store };
-  const client = await startClient(clientSetup);
+  const client = await startClient(clientSetup, [ROOMY_HEAP, ...v8Flags]);
   const probe = options.hasOwnCore ? await probeOwnCore(cluster) : undefined;
   const kv = { servers: cluster, client, probe };
   const stage = { options, cluster, admin, data, floor, kv, clientSetup };

@@ -50,6 +50,8 @@ export async function startProbe(port: number): Promise<ChildProcess> {
 
 export interface Layout {
   readonly nodes: number;
+  /** For the servers and their clients, of kv and of the floor. */
+  readonly v8Flags?: readonly string[];
   /** Called before the processes of a role start. */
   readonly prepare?: (role: 'nodes' | 'client') => void;
 }
@@ -57,12 +59,13 @@ export interface Layout {
 /** Starts the floor: nodes that do only what a synced quorum needs in Node.js, over HTTP/2. */
 export async function startFloor(
   { valueBytes, connections }: Pick<Options, 'valueBytes' | 'connections'>,
-  { nodes: length, prepare }: Layout,
+  { nodes: length, prepare, v8Flags = [] }: Layout,
 ): Promise<Side> {
   const file = bundled('floor-node');
+  const execArgv = [...v8Flags, ...FLOOR_ARGS];
   prepare?.('nodes');
   const nodes = Array.from({ length }, (_, i) =>
-    fork(file, [join(SCRATCH, `n${i + 1}`), String(valueBytes)], { execArgv: FLOOR_ARGS }),
+    fork(file, [join(SCRATCH, `n${i + 1}`), String(valueBytes)], { execArgv }),
   );
   prepare?.('client');
   const ports = await Promise.all(nodes.map((node) => answer<number>(node)));
@@ -72,7 +75,7 @@ export async function startFloor(
     servers: { pids: nodes.flatMap(({ pid }) => pid ?? []) },
     client: await startClient({ keys: FLOOR_KEYS, valueBytes, store: { ports: links } }, [
       ROOMY_HEAP,
-      ...FLOOR_ARGS,
+      ...execArgv,
     ]),
   };
 }
