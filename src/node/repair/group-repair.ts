@@ -189,14 +189,8 @@ export class GroupRepairs {
     const merges = holdsSets(view, group);
     const isRestoring = unfinishedByNode(view.metadata) !== undefined;
     const { expectsEqual, hurry, onlyExpired, isPurged } = options;
-    const known = {
-      expectsEqual,
-      hurry,
-      expiredMs,
-      onlyExpired,
-      isPurged,
-      filled: options.copied?.filledOf(group),
-    };
+    const filled = options.copied?.filledOf(group);
+    const known = { expectsEqual, hurry, expiredMs, onlyExpired, isPurged, filled };
     const repair = new RangeRepair(
       { runs, partners, isWhole, watermarkMs, isMoving, gainers, merges, isRestoring, ...known },
       {
