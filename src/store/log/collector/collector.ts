@@ -536,11 +536,12 @@ export class Collector {
     };
     const minFreeBytes = LEFT_BY_MOVES * this.#rounds.freeBytes;
     let start = this.#pacer.begin();
-    for await (const { moves, operations, movedBytes, scannedBytes } of steps()) {
+    for await (const { moves, operations, movedBytes, scannedBytes, release } of steps()) {
       if (this.#tasks.isStopping()) break;
       if (moves.length > 0 && this.#rounds.freeBytes < minFreeBytes) break;
       if (moves.length + operations.length > 0)
-        writing.push(write({ moves, operations }).then(() => undefined, asError));
+        writing.push(write({ moves, operations }).then(() => void release?.(), asError));
+      else release?.();
       this.#figures.movedBytes += movedBytes;
       this.#pressure.space.borrowedBytes += movedBytes;
       this.#throttle.addCredit(scannedBytes * creditPerByte);

@@ -2,22 +2,22 @@ import { expiryOfRecord } from '../../../core/version/record-codec.js';
 import type { Storage } from '../../../env/storage.js';
 import { cacheHash } from '../../../stdx/byte-cache.js';
 import { copyBytes } from '../../../stdx/bytes.js';
-import type { SpareBuffer } from '../../../stdx/spare-buffer.js';
+import { SpareBuffer } from '../../../stdx/spare-buffer.js';
 import type { Compression } from '../compression.js';
 import type { DroppedNamespaces } from '../dropped-namespaces.js';
 import { logBytesOf, type FrameOperation, type StoredValue } from '../frame.js';
 import { decodeIndexEntry, isSamePlace, plainLength, type Place } from '../index-entry.js';
 import type { KnownPlace } from '../place-cache.js';
 import { isDataKey, isWholeValue, keepsRemoval, RECORD_RANGES } from '../record-keys.js';
-import type { SegmentReader } from '../segment-reader.js';
 import {
   pagesOf,
-  readerOf,
   STEP_ENTRIES,
+  valuesOf,
   type Candidate,
   type Page,
   type CarriedRemoval,
   type SegmentScan,
+  type SegmentValues,
 } from './segment-pages.js';
 
 /** A live record that is appended to the log again. */
@@ -43,6 +43,8 @@ export interface EvacuationStep extends BackgroundWrite {
   readonly movedBytes: number;
   /** Bytes of the segment that this step covers. */
   readonly scannedBytes: number;
+  /** Call it once the moves are written. A later step then reuses the memory of their values. */
+  readonly release?: () => void;
 }
 
 /** Work on one segment, which the collector paces step by step, and its result. */
@@ -106,6 +108,8 @@ export class Evacuation {
   readonly #marksPastEnd = new Set<number>();
   /** One bit per key hash, set for the keys that frames have changed. Undefined after `end`. */
   #changed: Uint8Array | undefined;
+  /** For the values of steps. New buffers would cause a full collection every few seconds (ADR 0015). */
+  readonly #spares: SpareBuffer[] = [];
   #isMoving = false;
   #unmarkedBytes: number;
 
@@ -216,7 +220,7 @@ export class Evacuation {
       return moved;
     }
     // Use a second reader, because value reads trail the frame scan and would move its window back.
-    const reader = readerOf(this.#parts);
+    const reader = valuesOf(this.#parts);
     for await (const page of pagesOf(this.#parts, (_, place) => this.#isMarked(place))) {
       moved.hasGap ||= page.hasGap;
       yield await this.#read(reader, page, moved);
@@ -257,15 +261,20 @@ export class Evacuation {
   }
 
   async #read(
-    reader: SegmentReader,
+    reader: SegmentValues,
     { records, removals, bytes }: Pick<Page, 'records' | 'removals' | 'bytes'>,
     moved: Moved,
   ): Promise<EvacuationStep> {
     const moves: Move[] = [];
+    const spare = this.#spares.pop() ?? new SpareBuffer();
+    const values = spare.take(records.reduce((sum, { place }) => sum + place.length, 0));
+    let at = 0;
     let movedBytes = 0;
     for (const record of records) {
       const { key, place } = record;
-      const logged = await reader.bytes(place.position, place.length);
+      const read = await reader.bytes(place.position, place.length);
+      const logged = values.subarray(at, (at += read.length));
+      logged.set(read);
       const value = isWholeValue(key, logged, place.length)
         ? logged
         : await this.#readInlineCopy(key, place);
@@ -276,7 +285,12 @@ export class Evacuation {
       movedBytes += stored?.value.length ?? 0;
       if (stored?.original === undefined) moved.headBytes += place.head?.length ?? 0;
     }
-    return { moves, operations: removals.filter(this.#isNeeded), movedBytes, scannedBytes: bytes };
+    const release = (): void => {
+      spare.give(values);
+      this.#spares.push(spare);
+    };
+    const operations = removals.filter(this.#isNeeded);
+    return { moves, operations, movedBytes, scannedBytes: bytes, release };
   }
 
   #formOf({ key, place }: Candidate, value: Uint8Array, moved: Moved): StoredValue {
@@ -301,7 +315,7 @@ export async function* findUnconverted(
   scan: SegmentScan,
   compression: EvacuationParts['compression'],
 ): Pass<boolean> {
-  const reader = readerOf(scan);
+  const reader = valuesOf(scan);
   const differs = (key: Uint8Array, place: Place): boolean =>
     compression.wants(key, plainLength(place)) === (place.savedBytes === 0);
   for await (const { records, bytes } of pagesOf(scan, differs)) {

@@ -1,5 +1,6 @@
 import type { LogFolder } from '../../../env/storage.js';
 import type { Pacer } from '../../../pacing/pacer.js';
+import { SpareBuffer } from '../../../stdx/spare-buffer.js';
 import { frameEntries, type FrameOperation, type Origin } from '../frame.js';
 import { plainLength, type Place } from '../index-entry.js';
 import type { LogLimits } from '../log-limits.js';
@@ -38,8 +39,21 @@ export interface Page {
   wantedBytes: number;
 }
 
-export function readerOf({ files, victim }: SegmentScan): SegmentReader {
+function readerOf(files: Pick<LogFolder, 'read'>, victim: Segment): SegmentReader {
   return new SegmentReader(files, victim, { bytes: victim.bytes, skipsBadBlocks: true });
+}
+
+/** Reads a segment's values. It reuses its window, so a value is valid only until the next call. */
+export type SegmentValues = Pick<SegmentReader, 'bytes'>;
+
+export function valuesOf({ files, victim }: SegmentScan): SegmentValues {
+  const spare = new SpareBuffer();
+  const read: LogFolder['read'] = async (name, position, length) => {
+    const window = spare.take(length);
+    spare.give(window);
+    return window.subarray(0, await files.readInto(name, position, window));
+  };
+  return readerOf({ read }, victim);
 }
 
 /** Lists a segment's removals and wanted records, one step's worth at a time. It reads no values. */
@@ -47,14 +61,14 @@ export async function* pagesOf(
   scan: SegmentScan,
   isWanted: (key: Uint8Array, place: Place) => boolean,
 ): AsyncGenerator<Page, void, undefined> {
-  const { keyFileBytes, limits, pacer } = scan;
+  const { files, victim, keyFileBytes, limits, pacer } = scan;
   const nextMax = (): Pick<Page, 'entries' | 'wantedBytes'> => ({
     entries: pacer.step(STEP_ENTRIES),
     wantedBytes: pacer.step(limits.moveBytes),
   });
   let page = emptyPage();
   let max = nextMax();
-  for await (const frame of readerOf(scan).frames(keyFileBytes)) {
+  for await (const frame of readerOf(files, victim).frames(keyFileBytes)) {
     if (typeof frame === 'number') {
       page.hasGap = true;
       continue;
