@@ -16,7 +16,7 @@ const STEADY = `${MISSION} --minutes 3 --round 20`;
 export const FIGURES = {
   core: {
     command: 'node-share --case search,backup,churn,drop,compact',
-    minutes: 20,
+    minutes: 25,
     isByProcessor: true,
   },
   steady: { command: STEADY, minutes: 4.5, isByProcessor: true },
