@@ -523,11 +523,11 @@ export class Collector {
    */
   async #write<Result>(pass: Pass<Result>, creditPerByte: number): Promise<Result | undefined> {
     const { env, write } = this.#parts;
-    const writing: Promise<Error | undefined>[] = [];
+    const writing: Promise<unknown>[] = [];
     const settleDownTo = async (count: number): Promise<void> => {
       while (writing.length > count) {
         const failure = await writing.shift();
-        if (failure !== undefined) throw failure;
+        if (failure instanceof Error) throw failure;
       }
     };
     let result: Result | undefined;
@@ -540,7 +540,7 @@ export class Collector {
       if (this.#tasks.isStopping()) break;
       if (moves.length > 0 && this.#rounds.freeBytes < minFreeBytes) break;
       if (moves.length + operations.length > 0)
-        writing.push(write({ moves, operations }).then(() => void release?.(), asError));
+        writing.push(write({ moves, operations }).then(release, asError));
       else release?.();
       this.#figures.movedBytes += movedBytes;
       this.#pressure.space.borrowedBytes += movedBytes;
