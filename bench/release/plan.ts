@@ -11,6 +11,8 @@ export interface Figure {
 
 const MISSION = 'mission --share 0.25 --floor-round 2';
 const STEADY = `${MISSION} --minutes 3 --round 20`;
+/** Its second half is twice as long as a key may outlast its expiry. */
+const CHURN = '--minutes 20 --control-minutes 2';
 
 /** The figures of a release, in the order in which they are measured. */
 export const FIGURES = {
@@ -35,8 +37,9 @@ export const FIGURES = {
   },
   availability: { command: 'availability --feed --calls 400000', minutes: 16.5 },
   soak: { command: 'soak --minutes 60', minutes: 61.5 },
-  'churn-lww': { command: 'churn --mode lww --minutes 60', minutes: 67 },
-  'churn-serial': { command: 'churn --mode serial --minutes 60', minutes: 67 },
+  // At the default rate, three nodes and their client leave two cores no time for the purge.
+  'churn-lww': { command: `churn --mode lww --rate 1000 ${CHURN}`, minutes: 23 },
+  'churn-serial': { command: `churn --mode serial --rate 500 ${CHURN}`, minutes: 23 },
   life: { command: 'life --dir .cache/life', minutes: 120 },
   rates: { command: 'rates', minutes: 12 },
   refill: { command: 'refill --only join --cold --keys 200000', minutes: 3.5 },
