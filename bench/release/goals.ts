@@ -142,7 +142,7 @@ function duringWork(results: Results): [measured: string, met: string] {
     p99 === undefined ? 'not measured yet' : `up to ${msOf(p99)}`;
   const measured = [
     `Backups, compactions, drops and expiry on a node with its own core: ${upTo(highestOf(own))}`,
-    `Repairs, backups and joins when up to four nodes and their client shared two cores: ${upTo(highestOf(shared))}`,
+    `Scans, repairs, backups and joins when up to four nodes and their client shared two cores: ${upTo(highestOf(shared))}`,
   ].join('. ');
   const verdictOnAll = (cases: readonly Pick<Case, 'p99s'>[]) =>
     verdictOn(cases.map((one) => highestOf([one])));
