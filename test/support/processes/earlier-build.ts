@@ -29,6 +29,7 @@ const TABLE = [
   ['0.6.0', 'a9d57f5d9746a1e70c0528be543aca876c6ad1bf', ['settings', 'exact expiry']],
   ['0.7.0', 'c4bb5cfe2ff8b350119ed2802e40a3f6a870078d', ['direct quorums']],
   ['0.8.0', '161348fa2a2ce8cf06fe1f3d2af7ecf44e9457a7', []],
+  ['0.9.0', 'f3c1becdf5a2d83d94d95a5b10f882aa7f93eccf', []],
 ] as const;
 
 export type Release = (typeof TABLE)[number][0];
