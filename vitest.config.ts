@@ -1,7 +1,7 @@
 import { defineConfig } from 'vitest/config';
-import { builtModules } from './scripts/built-modules.js';
-import { LongestFirst } from './scripts/longest-first.js';
-import { PROJECTS } from './scripts/test-projects.js';
+import { builtModules } from './scripts/test/built-modules.js';
+import { LongestFirst } from './scripts/test/longest-first.js';
+import { PROJECTS } from './scripts/test/test-projects.js';
 import { constantImports } from './test/support/constant-imports.js';
 
 const built = builtModules();
@@ -29,10 +29,10 @@ export default defineConfig({
     hookTimeout: 120_000,
     experimental: { fsModuleCache: true, fsModuleCachePath: '.cache/vitest' },
     reporters: [
-      './scripts/progress-reporter.mjs',
+      './scripts/test/progress-reporter.mjs',
       'minimal',
-      './scripts/cost-reporter.mjs',
-      './scripts/count-reporter.mjs',
+      './scripts/test/cost-reporter.mjs',
+      './scripts/test/count-reporter.mjs',
     ],
     coverage: { provider: 'v8', include: ['src/**'], exclude: ['src/generated/**'] },
     projects: PROJECTS.map(([name, options, ...include]) => ({

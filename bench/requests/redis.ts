@@ -147,7 +147,7 @@ async function main(): Promise<void> {
   const turns = positiveOf('--rounds', flags.rounds);
   const peer = await startSyncedRedis();
   if (peer === undefined)
-    process.stderr.write('Redis is skipped: run scripts/install-redis-tools.sh\n');
+    process.stderr.write('Redis is skipped: run scripts/install/install-redis-tools.sh\n');
   const cluster = await startRealCluster(3, undefined, { redis: true });
   const kv = cluster.client();
   try {

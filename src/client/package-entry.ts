@@ -1,6 +1,6 @@
 /**
  * The public API of `import ... from 'kv'`. The other entry points in `package.json` remain for
- * compatibility. The build also exports every type that these mention: see `scripts/publish-types.mjs`.
+ * compatibility. The build also exports every type that these mention: see `scripts/build/publish-types.mjs`.
  */
 export { KvClient } from './client.js';
 export type { ClientOptions, ReadOptions, ReadResult } from './client.js';

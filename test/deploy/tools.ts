@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { ROOT } from '../support/processes/staged-process.js';
 
-/** The programs of the virtual environment that `scripts/install-deploy-tools.sh` creates. */
+/** The programs of the virtual environment that `scripts/install/install-deploy-tools.sh` creates. */
 export const VENV_BIN = join(ROOT, '.cache/venv/bin');
 
 /** Programs from the system, with their Debian packages. */
@@ -35,13 +35,15 @@ export function tool(name: string): string {
     ? 'it into .cache/kubernetes/bin'
     : 'test/deploy/requirements.txt into .cache/venv';
   const what = debian === undefined ? own : `the Debian package ${debian}`;
-  throw new Error(`${name} is missing: run scripts/install-deploy-tools.sh, or install ${what}`);
+  throw new Error(
+    `${name} is missing: run scripts/install/install-deploy-tools.sh, or install ${what}`,
+  );
 }
 
 /** Returns a path among the packages of `test/deploy/consumer/package.json`, such as Jest. */
 export function consumerTool(path: string): string {
   const found = join(ROOT, '.cache/consumer/node_modules', path);
   if (!existsSync(found))
-    throw new Error(`${path} is missing: run scripts/install-deploy-tools.sh`);
+    throw new Error(`${path} is missing: run scripts/install/install-deploy-tools.sh`);
   return found;
 }

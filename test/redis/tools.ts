@@ -5,7 +5,7 @@ import { ROOT } from '../support/processes/staged-process.js';
 const TOOLS = join(ROOT, '.cache/redis-tools');
 
 /**
- * Returns the path of a program that `scripts/install-redis-tools.sh` has installed or found.
+ * Returns the path of a program that `scripts/install/install-redis-tools.sh` has installed or found.
  * @throws Error with one line that says what to run
  */
 export function tool(name: string): string {
@@ -14,6 +14,6 @@ export function tool(name: string): string {
     .map((folder) => join(folder, name))
     .find((path) => existsSync(path));
   if (found === undefined || !existsSync(TOOLS))
-    throw new Error(`${name} is missing: run scripts/install-redis-tools.sh`);
+    throw new Error(`${name} is missing: run scripts/install/install-redis-tools.sh`);
   return found;
 }

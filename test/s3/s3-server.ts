@@ -12,7 +12,7 @@ import { S3_ENV } from '../support/objects/fake-s3.js';
 import type { Stage } from '../support/processes/stage.js';
 import { ROOT, type StagedProcess } from '../support/processes/staged-process.js';
 
-/** Finds the programs of `scripts/install-s3-tools.sh`. */
+/** Finds the programs of `scripts/install/install-s3-tools.sh`. */
 export const TOOLS_ENV = {
   PATH: [join(ROOT, '.cache/s3-tools/bin'), process.env['PATH']].join(delimiter),
   ...S3_ENV,

@@ -12,7 +12,7 @@ function cpuSeconds(): number {
   return (user + system) / 1e6 + childTicks / TICKS_PER_SECOND;
 }
 
-// For scripts/cost-reporter.mjs. Imports do not count, because the first file loads them for all.
+// For scripts/test/cost-reporter.mjs. Imports do not count, because the first file loads them for all.
 beforeAll(({}, file) => {
   const before = cpuSeconds();
   return () => Object.assign(file.meta, { cpuSeconds: cpuSeconds() - before });

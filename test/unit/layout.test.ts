@@ -1,8 +1,8 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, matchesGlob } from 'node:path';
 import { expect, it } from 'vitest';
-import { testFiles } from '../../scripts/test-files.js';
-import { PROJECTS } from '../../scripts/test-projects.js';
+import { testFiles } from '../../scripts/test/test-files.js';
+import { PROJECTS } from '../../scripts/test/test-projects.js';
 
 const STARTS_PROCESSES =
   /from '(?:node:child_process|.*\/processes\/(?:kv-process|(?:warm-)?stage|real-cluster)\.js)'/;

@@ -30,7 +30,7 @@ async function specsOf<Spec>(values: string, ...kinds: string[]): Promise<Spec[]
 
 it('the plain manifests are those of `npm run gen:manifests`', async () => {
   await outputOf(helm('lint --strict deploy/helm'));
-  await outputOf(stage.run(['scripts/gen-manifests.sh', stage.dir]));
+  await outputOf(stage.run(['scripts/generate/gen-manifests.sh', stage.dir]));
   for (const file of ['kv.yaml', 'router.yaml'])
     expect(textOf(`deploy/kubernetes/${file}`)).toBe(readFileSync(join(stage.dir, file), 'utf8'));
   const { version } = JSON.parse(textOf('package.json')) as { version: string };

@@ -2,7 +2,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
-import { SHARES } from '../../../scripts/ci-plan.js';
+import { SHARES } from '../../../scripts/test/ci-plan.js';
 import config from '../../../vitest.config.js';
 import { ROOT } from '../../support/processes/staged-process.js';
 import { temporaryDir } from '../../support/temporary-dir.js';
@@ -30,7 +30,8 @@ function project(): {
   write('../shared/compat/all.mjs', '');
   for (const path of ['../bin/npm', '../bin/npx', '../bin/node', '.cache/node24/bin/node'])
     write(path, TOOL);
-  for (const name of ['deploy', 'redis', 's3']) write(`scripts/install-${name}-tools.sh`, TOOL);
+  for (const name of ['deploy', 'redis', 's3'])
+    write(`scripts/install/install-${name}-tools.sh`, TOOL);
   const env = { HOME: home, PATH: `${home}/bin:${process.env['PATH'] ?? ''}` };
   const git = (line: string) => execFileSync('git', line.split(' '), { cwd, env, stdio: 'pipe' });
   git('init');

@@ -6,7 +6,7 @@ it('refuses to build with a Node.js that is too old', () => {
   const old =
     'data:text/javascript,Object.defineProperty(process.versions,"node",{value:"20.18.0"})';
   const options = { cwd: ROOT, encoding: 'utf8' } as const;
-  const end = spawnSync(process.execPath, ['--import', old, 'scripts/prepare.mjs'], options);
+  const end = spawnSync(process.execPath, ['--import', old, 'scripts/build/prepare.mjs'], options);
   expect(end.stderr).toMatch(/^kv needs Node.js .*20\.19.*, but this is 20\.18\.0\n$/);
   expect(end.status).toBe(1);
 });

@@ -78,7 +78,11 @@ it.each([
 
 it('the bill of materials lists what is installed, bundled or copied, and no build tool', async () => {
   const file = join(stage.dir, 'sbom.cdx.json');
-  const written = await finish(stage, [process.execPath, `${ROOT}/scripts/write-sbom.mjs`, file]);
+  const written = await finish(stage, [
+    process.execPath,
+    `${ROOT}/scripts/build/write-sbom.mjs`,
+    file,
+  ]);
   expect(written).toMatchObject({ code: 0 });
   const { components, dependencies } = JSON.parse(readFileSync(file, 'utf8')) as {
     components: { name: string; purl: string; 'bom-ref': string }[];

@@ -46,7 +46,7 @@ describe('the last line of a test run', () => {
         join(root, 'node_modules/vitest/vitest.mjs'),
         'run',
         '--reporter=default',
-        `--reporter=${join(root, 'scripts/count-reporter.mjs')}`,
+        `--reporter=${join(root, 'scripts/test/count-reporter.mjs')}`,
       ],
       { cwd: project, encoding: 'utf8' },
     );

@@ -6,7 +6,7 @@ import { promisify } from 'node:util';
 import { build, type Plugin } from 'esbuild';
 import { expect, it, onTestFinished } from 'vitest';
 
-const PLUGIN = new URL('../../../scripts/ink-patches.mjs', import.meta.url).href;
+const PLUGIN = new URL('../../../scripts/build/ink-patches.mjs', import.meta.url).href;
 const MIB = 1024 ** 2;
 
 /** Prints how much the heap grows while each cache gets 40,000 new texts of 100 bytes. */

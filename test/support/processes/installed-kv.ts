@@ -117,7 +117,7 @@ export async function unpackRelease(stage: Stage): Promise<string> {
 
 /** Packs kv-client from the existing build, and installs it in a project. */
 export async function installClient(stage: Stage, project: string): Promise<void> {
-  const pack = [process.execPath, join(ROOT, 'scripts/pack-client.mjs'), project];
+  const pack = [process.execPath, join(ROOT, 'scripts/build/pack-client.mjs'), project];
   expect(await finish(stage, pack)).toMatchObject({ code: 0 });
   const flags = ['--offline', '--no-audit', '--no-fund', '--prefix', project];
   const file = join(project, `kv-client-${version}.tgz`);

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { renderCliDocs } from '../../../scripts/gen-cli-docs.mjs';
+import { renderCliDocs } from '../../../scripts/generate/gen-cli-docs.mjs';
 
 const read = (path: string): string =>
   readFileSync(new URL(`../../../${path}`, import.meta.url), 'utf8');

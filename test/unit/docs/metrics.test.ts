@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { renderMetricsDocs } from '../../../scripts/gen-metrics-docs.mjs';
+import { renderMetricsDocs } from '../../../scripts/generate/gen-metrics-docs.mjs';
 import { PAGES, textOf } from '../../support/docs/pages.js';
 
 const page = textOf('docs/reference/metrics.md');

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { CHANGES_SECONDS, overBudget, planRun, SHARES } from '../../../scripts/ci-plan.js';
-import { testFiles } from '../../../scripts/test-files.js';
+import { CHANGES_SECONDS, overBudget, planRun, SHARES } from '../../../scripts/test/ci-plan.js';
+import { testFiles } from '../../../scripts/test/test-files.js';
 
 const files = testFiles();
 /** Every fifth file has no recorded time. */

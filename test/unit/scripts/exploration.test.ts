@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { Exploration, type Round } from '../../../scripts/exploration.js';
+import { Exploration, type Round } from '../../../scripts/test/exploration.js';
 
 const FILES = Array.from({ length: 30 }, (_, i) => `${i}.test.ts`);
 

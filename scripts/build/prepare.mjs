@@ -11,7 +11,7 @@ import { digestInputs, readStamp } from './build-stamp.mjs';
  */
 const TOOLS = ['typescript-native', 'typescript', 'esbuild', '@types/node', '@types/react'];
 
-process.chdir(fileURLToPath(new URL('..', import.meta.url)));
+process.chdir(fileURLToPath(new URL('../..', import.meta.url)));
 
 process.exitCode =
   checkNode() || (process.argv.includes('--pack') ? buildForPackage() : buildForUse());
@@ -38,8 +38,8 @@ function buildForPackage() {
     if (failed !== 0) return failed;
   }
   return (
-    run(process.execPath, 'scripts/build.mjs', '--clean') ||
-    run(process.execPath, 'scripts/write-sbom.mjs')
+    run(process.execPath, 'scripts/build/build.mjs', '--clean') ||
+    run(process.execPath, 'scripts/build/write-sbom.mjs')
   );
 }
 
@@ -48,7 +48,7 @@ function buildForPackage() {
  * dependency must fail.
  */
 function buildForUse() {
-  if (hasTools()) return run(process.execPath, 'scripts/build.mjs');
+  if (hasTools()) return run(process.execPath, 'scripts/build/build.mjs');
   if (readStamp(digestInputs()).isCurrent) return 0;
   console.error(
     'kv is not built: run `npm ci`, because the build needs the development dependencies',

@@ -3,7 +3,7 @@ import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { parseDuration } from '../src/stdx/duration.js';
+import { parseDuration } from '../../src/stdx/duration.js';
 import { Exploration, type Round } from './exploration.js';
 import { testFiles } from './test-files.js';
 

@@ -32,7 +32,7 @@ const TYPES = tool(
   ...['--incremental', '--tsBuildInfoFile', '.cache/types.tsbuildinfo'],
 );
 
-process.chdir(fileURLToPath(new URL('..', import.meta.url)));
+process.chdir(fileURLToPath(new URL('../..', import.meta.url)));
 
 const failed = [];
 const [mode, commit = 'HEAD', ...extra] = process.argv.slice(2);
@@ -44,8 +44,8 @@ process.exitCode = failed.length === 0 ? 0 : 1;
 
 async function checkAll() {
   // The other steps read what these two write.
-  await run('generated code', [process.execPath, 'scripts/gen-proto.mjs']);
-  await run('build', [process.execPath, 'scripts/build.mjs']);
+  await run('generated code', [process.execPath, 'scripts/generate/gen-proto.mjs']);
+  await run('build', [process.execPath, 'scripts/build/build.mjs']);
   await runOnAllCores([
     ['lint', [...LINT, '.']],
     ['freshness', ['git', 'diff', '--exit-code', '--stat', '--', ...GENERATED]],

@@ -13,7 +13,7 @@ import { fileURLToPath } from 'node:url';
  */
 const destination = resolve(process.argv[2] ?? '.');
 
-process.chdir(fileURLToPath(new URL('..', import.meta.url)));
+process.chdir(fileURLToPath(new URL('../..', import.meta.url)));
 
 const BUILT = 'dist/commonjs';
 const kv = JSON.parse(readFileSync('package.json', 'utf8'));
@@ -24,9 +24,9 @@ try {
   write('dist/library.cjs', read(`${BUILT}/library.cjs`));
   write('LICENSE', read('LICENSE'));
   write('THIRD_PARTY_NOTICES.md', notices());
-  write('README.md', read('scripts/client-readme.md').replaceAll('VERSION', kv.version));
+  write('README.md', read('scripts/build/client-readme.md').replaceAll('VERSION', kv.version));
   write('package.json', `${JSON.stringify(manifest(writeEntries()), undefined, 2)}\n`);
-  run(process.execPath, 'scripts/write-sbom.mjs', join(work, 'sbom.cdx.json'), 'kv-client');
+  run(process.execPath, 'scripts/build/write-sbom.mjs', join(work, 'sbom.cdx.json'), 'kv-client');
   mkdirSync(destination, { recursive: true });
   run('npm', 'pack', work, '--loglevel=warn', '--pack-destination', destination);
 } finally {

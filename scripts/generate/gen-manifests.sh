@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Renders the Helm chart into deploy/kubernetes/, or into the directory given.
 set -euo pipefail
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 PATH=$PWD/.cache/kubernetes/bin:$PATH
 out=${1:-deploy/kubernetes}
 

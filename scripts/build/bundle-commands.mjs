@@ -3,8 +3,8 @@ import { relative, resolve, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import v8 from 'node:v8';
 import { build } from 'esbuild';
-import * as commands from '../bin/bundled-commands.mjs';
-import servers from '../bin/servers.js';
+import * as commands from '../../bin/bundled-commands.mjs';
+import servers from '../../bin/servers.js';
 import { writeLicences } from './bundle-licences.mjs';
 
 /**
@@ -14,7 +14,7 @@ import { writeLicences } from './bundle-licences.mjs';
  *
  * A bundle has its own copy of every class.
  */
-const root = fileURLToPath(new URL('..', import.meta.url));
+const root = fileURLToPath(new URL('../..', import.meta.url));
 const dist = resolve(root, process.argv[2] ?? 'dist');
 const { version } = JSON.parse(readFileSync(resolve(root, 'package.json'), 'utf8'));
 

@@ -7,8 +7,8 @@ import { format } from 'oxfmt';
  * Generates docs/reference/cli.md from oclif.manifest.json: `npm run gen:docs`. The build writes the manifest,
  * so build first after changing a command.
  */
-const PAGE = fileURLToPath(new URL('../docs/reference/cli.md', import.meta.url));
-const MANIFEST = new URL('../oclif.manifest.json', import.meta.url);
+const PAGE = fileURLToPath(new URL('../../docs/reference/cli.md', import.meta.url));
+const MANIFEST = new URL('../../oclif.manifest.json', import.meta.url);
 
 /** Help groups whose flags are listed once, instead of under each command. */
 const COMMON_GROUPS = ['CONNECTION', 'OUTPUT'];

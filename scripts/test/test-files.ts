@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 
 /** Lists every test file, by its path from the project's root. */
 export function testFiles(): readonly string[] {
-  return readdirSync(new URL('../test', import.meta.url), { recursive: true, encoding: 'utf8' })
+  return readdirSync(new URL('../../test', import.meta.url), { recursive: true, encoding: 'utf8' })
     .filter((file) => /\.test\.tsx?$/.test(file))
     .map((file) => `test/${file}`)
     .sort();
@@ -10,7 +10,7 @@ export function testFiles(): readonly string[] {
 
 /** Reads the time that each slow test file adds to a run. */
 export function recordedSeconds(): ReadonlyMap<string, number> {
-  const table = readFileSync(new URL('../.ci/seconds.tsv', import.meta.url), 'utf8');
+  const table = readFileSync(new URL('../../.ci/seconds.tsv', import.meta.url), 'utf8');
   const rows = table
     .trim()
     .split('\n')

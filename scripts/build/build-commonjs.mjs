@@ -16,7 +16,7 @@ import { publishTypes } from './publish-types.mjs';
  *
  * The bundle is also all the code of the package kv-client, so it requires nothing and loads quickly.
  */
-const root = fileURLToPath(new URL('..', import.meta.url));
+const root = fileURLToPath(new URL('../..', import.meta.url));
 const dist = resolve(root, process.argv[2] ?? 'dist');
 const outfile = resolve(dist, 'commonjs/library.cjs');
 const { exports } = JSON.parse(readFileSync(resolve(root, 'package.json'), 'utf8'));

@@ -10,7 +10,7 @@ import headless from '@xterm/headless';
 import { animate, captionShape, shapesOf } from './terminal-svg.mjs';
 
 /** Records the built dashboard while a real local cluster loses and regains a node. */
-const root = fileURLToPath(new URL('..', import.meta.url));
+const root = fileURLToPath(new URL('../..', import.meta.url));
 const launcher = join(root, 'bin/run.js');
 const size = { cols: 100, rows: 25 };
 const FRAME_MS = 1000;

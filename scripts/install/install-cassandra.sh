@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs Cassandra and its client for `npm run bench -- release`. It needs Java 17 and Maven.
 set -euo pipefail
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 home=$PWD/.cache/cassandra
 
 if ! command -v mvn >/dev/null; then

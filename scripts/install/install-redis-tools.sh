@@ -3,7 +3,7 @@
 # three languages. It needs Python 3, and either micromamba or both Valkey 9 and Go on the PATH.
 # Run it again after changing a program in test/redis/clients.
 set -euo pipefail
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 tools=$PWD/.cache/redis-tools
 clients=test/redis/clients
 PATH=$tools/conda/bin:$PATH

@@ -14,7 +14,7 @@ const [target = 'sbom.cdx.json', product = 'kv'] = process.argv.slice(2);
 /** The client's package is one bundle, and installs nothing else. */
 const isClient = product === 'kv-client';
 
-process.chdir(fileURLToPath(new URL('..', import.meta.url)));
+process.chdir(fileURLToPath(new URL('../..', import.meta.url)));
 
 const sbom = listPackages();
 const own = sbom.metadata.component;

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs what `npm run test:s3` needs besides Node.js: SeaweedFS, rclone and age. It needs micromamba.
 set -euo pipefail
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 tools=$PWD/.cache/s3-tools
 
 if [ -x "$tools/bin/weed" ] && [ -x "$tools/bin/rclone" ] && [ -x "$tools/bin/age" ]; then exit; fi

@@ -15,7 +15,7 @@ import { digestInputs, listFiles, readStamp, writeStamp } from './build-stamp.mj
 const MANIFEST = 'oclif.manifest.json';
 const LUA_ENGINE = 'redis/io/redis_lua.wasm';
 
-process.chdir(fileURLToPath(new URL('..', import.meta.url)));
+process.chdir(fileURLToPath(new URL('../..', import.meta.url)));
 
 // A release is already built, but the Dockerfile of 0.3.0 runs this script in it.
 if (!existsSync('tsconfig.build.json')) process.exit();
@@ -64,10 +64,10 @@ function makeDist(work, all) {
       ],
       ...['--incremental', '--tsBuildInfoFile', join(dist, '.tsbuildinfo')],
     ) ||
-    step('scripts/build-tui.mjs', join(dist, 'tui')) ||
-    (dropOrphans(dist), step('scripts/bundle-commands.mjs', dist)) ||
-    step('scripts/build-commonjs.mjs', dist) ||
-    step('scripts/write-manifest.mjs', work);
+    step('scripts/build/build-tui.mjs', join(dist, 'tui')) ||
+    (dropOrphans(dist), step('scripts/build/bundle-commands.mjs', dist)) ||
+    step('scripts/build/build-commonjs.mjs', dist) ||
+    step('scripts/build/write-manifest.mjs', work);
   if (failed === 0) writeStamp({ dist, inputs, manifest: join(work, MANIFEST) });
   return failed;
 }

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs what `npm run test:deploy` needs besides Node.js. Run it as root, on Debian or Ubuntu.
 set -euo pipefail
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
 missing=()
 for package in bubblewrap iproute2 prometheus python3-venv systemd util-linux; do

@@ -1,4 +1,4 @@
-import { Prng } from '../src/stdx/prng.js';
+import { Prng } from '../../src/stdx/prng.js';
 
 /** One command with inputs that no earlier round had. */
 export interface Round {

@@ -9,7 +9,7 @@ import { inkPatches } from './ink-patches.mjs';
  * Ink and React load three times faster as one file. The bundle uses React's production build,
  * because the development build retains a measurement of every render.
  */
-const cwd = fileURLToPath(new URL('..', import.meta.url));
+const cwd = fileURLToPath(new URL('../..', import.meta.url));
 const folder = process.argv[2] ?? 'dist/tui';
 
 /** Ink imports this only when DEV is set; it is not installed. */

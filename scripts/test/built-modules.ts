@@ -1,6 +1,6 @@
 import { dirname, join, resolve, sep } from 'node:path';
 import type { Plugin } from 'vitest/config';
-import { digestInputs, readStamp } from './build-stamp.mjs';
+import { digestInputs, readStamp } from '../build/build-stamp.mjs';
 
 const SOURCES = resolve('src') + sep;
 const BUILT = resolve('dist') + sep;
