@@ -64,6 +64,11 @@ export interface Hello {
    * release 0.5.0.
    */
   readonly address?: { readonly host: string; readonly port: number } | undefined;
+  /**
+   * The member that the sender has dialled, and when the sender's data directory was first used, or 0
+   * if it does not know. They show a node that it has taken that member's place.
+   */
+  readonly callee?: { readonly name: string; readonly callerSinceMs: number } | undefined;
 }
 
 /** The starts of a data directory, which show whether it continues the one that a peer has seen. */

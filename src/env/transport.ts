@@ -128,9 +128,9 @@ export interface PeerHandler {
 export interface Transport {
   /**
    * Starts serving peers. Calls `hello` for each connection, because a node's hello changes once it
-   * has joined.
+   * has joined. The side that dials passes the address.
    */
-  start(handler: PeerHandler, hello: () => Hello): void;
+  start(handler: PeerHandler, hello: (to?: PeerAddress) => Hello): void;
   /** Creates a link, which the caller owns and must close. It dials on the first request. */
   link(address: PeerAddress): PeerLink;
   /** Stops accepting connections and closes all links. */

@@ -319,16 +319,18 @@ export class KvNode {
 
   /** Records this boot before any peer hears of it, and lets the peers refuse a copy or an image. */
   async #introduce(): Promise<void> {
-    const { hello, introduction, membership } = this.#cluster;
-    const { starts, peers } = this.#opened.directory;
+    const { hello, introduction, membership, rivalGuard } = this.#cluster;
+    const { starts, peers, plan } = this.#opened.directory;
     const { boot, nonce, sequence, history } = hello();
     await starts.noteStart(
       { boot, nonce, sequence, epoch: history?.epoch ?? 0 },
       peers.seen.values(),
+      plan.kind === 'member' ? undefined : Math.floor(this.#context.clock.wallMs()),
     );
     if (starts.abstains()) membership.setFact(FACT.votes, ABSTAINS);
     this.#context.transport.start(this.#services.dispatch, hello);
     const { intent } = this.#opened.options;
+    await rivalGuard.listen();
     await introduction.run(intent.kind === 'join' ? intent.seeds : []);
   }
 

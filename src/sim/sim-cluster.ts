@@ -114,6 +114,7 @@ export class SimCluster {
       | 'acceptLoss'
       | 'logOrder'
       | 'trust'
+      | 'listensFirst'
       | 'handleAdmin'
       | 'backupFiles'
       | 'measurePinned'

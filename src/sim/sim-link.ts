@@ -296,7 +296,7 @@ export class SimLink implements PeerLink, Connection {
       );
       return;
     }
-    const sent = this.#own.hello();
+    const sent = this.#own.hello(this.address);
     this.#sent = sent;
     this.#send(server, SMALL_BYTES, () => {
       const refusal = server.handler.admit(sent);

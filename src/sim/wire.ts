@@ -9,7 +9,7 @@ export interface Listener {
   readonly redials: RedialPacer;
   readonly process: SimProcess;
   readonly handler: PeerHandler;
-  readonly hello: () => Hello;
+  readonly hello: (to?: PeerAddress) => Hello;
 }
 
 /** A message in flight. */

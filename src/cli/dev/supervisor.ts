@@ -315,7 +315,8 @@ export class Supervisor {
   async #add(joiners: readonly NodeProcess[]): Promise<void> {
     const [first, ...rest] = joiners;
     if (first === undefined) return;
-    const initial = ['--initial-nodes', String(joiners.length)];
+    // The folder has no other member, so the first node need not listen for one.
+    const initial = ['--initial-nodes', String(joiners.length), '--trust', 'init'];
     if (this.endpoints().length === 0)
       await this.#start(first, ['--init', ...initial, '--cluster-name', DEV_CLUSTER]);
     else rest.unshift(first);

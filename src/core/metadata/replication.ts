@@ -82,6 +82,15 @@ export function copiesByCentre(
   return dcs.map((dc) => ({ dc, wanted: wantedIn(state, namespace, dc), kept: countIn(kept, dc) }));
 }
 
+/** Returns the data centres that have fewer nodes than a namespace wants replicas there. */
+export function shortCentres(
+  state: ReplicatedState,
+  namespaces: readonly Pick<Namespace, 'replication'>[],
+): ReadonlySet<string> {
+  const centres = namespaces.flatMap((namespace) => copiesByCentre(state, namespace));
+  return new Set(centres.filter(({ wanted, kept }) => kept < wanted).map(({ dc }) => dc));
+}
+
 /** Whether no operator has chosen the data centres of a namespace. */
 export function followsCluster(one: Pick<Namespace, 'replication' | 'isDerived'>): boolean {
   return one.replication === undefined || one.isDerived === true;

@@ -5,6 +5,7 @@ import { memberOf } from '../../core/metadata/member-of.js';
 import { checkId, checkName } from '../../core/metadata/member-rules.js';
 import type { Random } from '../../env/random.js';
 import type { Disk } from '../../env/storage.js';
+import type { PeerAddress } from '../../env/transport.js';
 import { toHex } from '../../stdx/bytes.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import { readIdentity, writeIdentity, type Identity } from './identity-file.js';
@@ -13,8 +14,8 @@ import { readIdentity, writeIdentity, type Identity } from './identity-file.js';
 export type StartIntent =
   /** `clusterName` is undefined if the operator gave no name. */
   | { readonly kind: 'init'; readonly clusterName?: string | undefined }
-  /** `clusterId` identifies the cluster at the --join address. */
-  | { readonly kind: 'join'; readonly clusterId: string }
+  /** `clusterId` identifies the cluster at the --join address, and `seeds` its members. */
+  | { readonly kind: 'join'; readonly clusterId: string; readonly seeds?: readonly PeerAddress[] }
   | { readonly kind: 'restart' };
 
 /** How the node will start, given the contents of its data directory. */
@@ -60,7 +61,7 @@ export async function settleIdentity(
       checkSameCluster(found.metadata, intent.clusterName);
       return { kind: 'member', identity, ignored: stored === undefined ? undefined : 'init' };
     case 'join':
-      if (intent.clusterId !== identity.clusterId)
+      if (intent.clusterId !== identity.clusterId && !(member && isRival(found, identity, intent)))
         throw new KvError(
           'KV_CLUSTER_MISMATCH',
           `the data directory belongs to cluster ${identity.clusterId}, but --join points to cluster ${intent.clusterId}`,
@@ -75,6 +76,23 @@ export async function settleIdentity(
     default:
       return unreachable(intent);
   }
+}
+
+/**
+ * Whether the cluster at --join runs at the address of a peer. That peer has probably lost its volume
+ * and restarted with --init, which must not keep this node from starting.
+ */
+function isRival(
+  { metadata }: FoundDirectory,
+  own: Identity,
+  { seeds = [] }: Extract<StartIntent, { kind: 'join' }>,
+): boolean {
+  return (metadata?.members ?? []).some(
+    ({ nodeId, state, addresses }) =>
+      nodeId !== own.nodeId &&
+      state !== 'removed' &&
+      seeds.some(({ host, port }) => host === addresses.host && port === addresses.peerPort),
+  );
 }
 
 async function settleNew(found: FoundDirectory, intent: StartIntent): Promise<StartPlan> {

@@ -37,6 +37,10 @@ interface StartRecords {
   readonly abstains: boolean;
   /** When the file system created the directory, as of its latest start. */
   readonly birth?: string | undefined;
+  /** When the node began to create or join its cluster. */
+  readonly sinceMs?: number | undefined;
+  /** Why the node stopped as the rival of another cluster. */
+  readonly rival?: string | undefined;
   readonly refusal?:
     | {
         readonly code: (typeof REFUSALS)[number];
@@ -71,6 +75,16 @@ export class StartLog {
     if (refusal !== undefined && (!acceptsRollback || refusal.code === 'KV_IDENTITY_REMOVED'))
       throw new KvError(refusal.code, refusal.message, { highestBoot: highestBootOf(refusal) });
     return log;
+  }
+
+  /** @throws KvError KV_CLUSTER_MISMATCH if an earlier start ended as the rival of a cluster */
+  refuseRival(): void {
+    if (this.#stored.rival !== undefined)
+      throw new KvError('KV_CLUSTER_MISMATCH', this.#stored.rival);
+  }
+
+  sinceMs(): number | undefined {
+    return this.#stored.sinceMs;
   }
 
   lineage(isTentative: boolean): Lineage {
@@ -110,14 +124,21 @@ export class StartLog {
       await this.#update({ birth, abstains: this.abstains() || mayLackVotes });
   }
 
-  /** Records this start. Call it before any contact with peers. @throws KvError KV_STORE_FAILED */
-  async noteStart(start: PastStart, peers: Iterable<SeenStart>): Promise<void> {
+  /**
+   * Records this start, and `sinceMs` for a new node. Call it before any contact with peers.
+   * @throws KvError KV_STORE_FAILED
+   */
+  async noteStart(
+    start: PastStart,
+    peers: Iterable<SeenStart>,
+    sinceMs = this.#stored.sinceMs,
+  ): Promise<void> {
     let contact = 0;
     for (const { boot, sequence } of peers) contact = (contact + boot + sequence) % 2 ** 32;
     const latest = { contact, ...start };
     if (this.#stored.refusal !== undefined) {
       const acceptedBoot = start.boot;
-      await this.#update({ starts: [latest], acceptedBoot, refusal: undefined });
+      await this.#update({ starts: [latest], acceptedBoot, refusal: undefined, rival: undefined });
       return;
     }
     const starts = [...this.#stored.starts, latest];
@@ -128,15 +149,16 @@ export class StartLog {
       [i - 2, i - 1, i + 1].every((at) => starts[at]?.contact === one.contact),
     );
     if (starts.length > STARTS_MAX) starts.splice(Math.max(0, unseen), 1);
-    await this.#update({ starts });
+    await this.#update({ starts, sinceMs, rival: undefined });
   }
 
-  /** Records a refusal of this node's identity. @throws KvError KV_STORE_FAILED */
+  /** Records a refusal of this node's identity or cluster. @throws KvError KV_STORE_FAILED */
   async noteRefusal(error: KvError): Promise<void> {
     const code = REFUSALS.find((one) => one === error.code);
     const message = `this data directory was refused earlier: ${error.message}`;
     const highestBoot = error.highestBoot ?? 0;
     if (code !== undefined) await this.#update({ refusal: { code, message, highestBoot } });
+    else if (error.code === 'KV_CLUSTER_MISMATCH') await this.#update({ rival: message });
   }
 
   /** @throws KvError KV_STORE_FAILED */
@@ -171,6 +193,8 @@ function parse(bytes: Uint8Array): StartRecords {
       acceptedBoot: count,
       abstains: flag,
       birth: optional(text),
+      sinceMs: optional(count),
+      rival: optional(text),
       refusal: optional(
         objectOf({ code: oneOf(REFUSALS), message: text, highestBoot: optional(count) }),
       ),

@@ -83,12 +83,12 @@ export async function findCluster(join: readonly HostPort[], env: SeedEnv): Prom
 
 /**
  * Checks --join against the cluster id in an existing member's data directory, and returns the
- * members found. If every address replies from another cluster, returns that cluster, so that
- * startup fails with KV_CLUSTER_MISMATCH.
+ * members found. Returns another cluster, for `settleIdentity` to judge, if every address replies
+ * from it, or if only it replies and it has a member at this node's client address, `own`.
  */
 export async function checkJoin(
   join: readonly HostPort[],
-  clusterId: string,
+  { clusterId, own: address }: { readonly clusterId: string; readonly own: string },
   env: SeedEnv,
 ): Promise<FoundCluster> {
   const responses = await querySeeds(join, env, CHECK_MS);
@@ -100,6 +100,13 @@ export async function checkJoin(
   const foreignNodes = views.filter((view) => view.clusterId !== clusterId);
   const [foreign] = foreignNodes;
   if (foreign !== undefined && foreignNodes.length === join.length) return foundIn(foreign);
+  const claimant = foreignNodes.find(({ nodes }) =>
+    nodes.some(
+      ({ membership, addressHost: host, clientPort: port }) =>
+        membership !== 'removed' && formatAddress({ host, port }) === address,
+    ),
+  );
+  if (own === undefined && claimant !== undefined) return foundIn(claimant);
   for (const reply of responses)
     if (!('view' in reply))
       env.log.info(

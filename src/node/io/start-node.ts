@@ -194,6 +194,8 @@ function configuredOptions(config: NodeConfig & NodeSizes, known: Identity | und
     initialNodes: config.initialNodes,
     vnodes: config.vnodes,
     trust: config.trust,
+    // No cluster can know a port that the system has only just chosen.
+    listensFirst: config.peerListen.port !== 0,
     gossipIntervalMs: config.gossipIntervalMs,
     scrubCycleMs: config.scrubCycleMs,
     diskReserveBytes: config.diskReserveBytes,
@@ -333,7 +335,7 @@ async function intentOf(
   const own = formatAddress(parts.own);
   const others = join.filter((address) => formatAddress(address) !== own);
   if (known !== undefined)
-    return { kind: 'join', ...(await checkJoin(others, known.clusterId, env)) };
+    return { kind: 'join', ...(await checkJoin(others, { own, ...known }, env)) };
   // A node that was told to restore never founds an empty cluster.
   if (!init || restore !== undefined) return { kind: 'join', ...(await findCluster(join, env)) };
   const start = { own, founders: foundersOf(join) };

@@ -1,11 +1,14 @@
 import type { KvError } from '../../core/errors.js';
 import { WIRE_VERSION, type Hello } from '../../core/messages.js';
 import { METADATA_FORMAT } from '../../core/metadata/cluster-metadata.js';
+import { memberOf } from '../../core/metadata/member-of.js';
 import type { NodeEnv } from '../../env/env.js';
+import type { PeerAddress } from '../../env/transport.js';
 import { Departure } from '../identity/departure.js';
 import { OtherClusters } from '../identity/other-clusters.js';
 import { PeerAdmission } from '../identity/peer-admission.js';
 import { PeerMemoryWriter } from '../identity/peer-memory-writer.js';
+import { RivalGuard } from '../identity/rival-guard.js';
 import { FACT, FAILED } from '../membership/fact-names.js';
 import { Membership } from '../membership/membership.js';
 import { LogService } from '../metadata/metadata-service.js';
@@ -25,6 +28,7 @@ export interface ClusterServices {
   readonly peerMemory: PeerMemoryWriter;
   readonly admission: PeerAdmission;
   readonly introduction: Introduction;
+  readonly rivalGuard: RivalGuard;
   readonly unknownPeers: UnknownPeers;
   readonly departure: Departure;
   readonly others: OtherClusters;
@@ -32,7 +36,7 @@ export interface ClusterServices {
   readonly peerSecurity: PeerSecurity;
   readonly shutOut: ShutOut;
   /** Builds the hello that this node sends to its peers. */
-  readonly hello: () => Hello;
+  readonly hello: (to?: PeerAddress) => Hello;
 }
 
 /** Creates gossip, the metadata log and peer admission, and with them the node's context. */
@@ -97,6 +101,7 @@ export function wireCluster(opened: OpenedNode, owner: NodeOwner): ClusterServic
     peerSecurity,
     hello,
     introduction: new Introduction({ ...node, owner, directory, addresses, unknownPeers, others }),
+    rivalGuard: rivalGuardOf(node, opened, owner),
     departure: new Departure(directory),
     security: new SecurityAdmin({ ...node, stopping: tasks.signal }),
     shutOut: new ShutOut({ tls: env.tls, liveness: membership, fault }),
@@ -151,12 +156,28 @@ function othersOf(env: NodeEnv, { clusterId }: NodeOwner): OtherClusters {
   return others;
 }
 
+function rivalGuardOf(
+  node: NodeContext,
+  { options, directory: { starts, plan } }: OpenedNode,
+  owner: NodeOwner,
+): RivalGuard {
+  const listens = plan.kind === 'init' && options.listensFirst === true;
+  const isTrusted = options.trust?.includes('init') === true;
+  return new RivalGuard({ ...node, starts, listens, isTrusted, end: owner.endRefused });
+}
+
 function helloOf(
   { options: { addresses }, directory, store, late }: OpenedNode,
   { clusterId }: NodeOwner,
   metadata: LogService,
-): () => Hello {
-  return () => ({
+): (to?: PeerAddress) => Hello {
+  const calleeAt = (to: PeerAddress | undefined): Hello['callee'] => {
+    const state = late.metadata();
+    const member = state && memberOf(state, to?.nodeId ?? '');
+    const callerSinceMs = directory.starts.sinceMs() ?? 0;
+    return member && { name: member.formerName ?? member.name, callerSinceMs };
+  };
+  return (to) => ({
     clusterId: clusterId(),
     nodeId: directory.nodeId,
     name: directory.name,
@@ -168,5 +189,6 @@ function helloOf(
     history: metadata.history(),
     address: { host: addresses.host, port: addresses.peerPort },
     lineage: directory.starts.lineage(late.services.cluster.introduction.isTentative()),
+    callee: calleeAt(to),
   });
 }

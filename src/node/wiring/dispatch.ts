@@ -47,7 +47,9 @@ export class Dispatch implements PeerHandler {
   }
 
   admit(remote: Hello): KvError | undefined {
-    const { admission, others, unknownPeers } = this.#parts.cluster;
+    const { admission, others, rivalGuard, unknownPeers } = this.#parts.cluster;
+    const rivalry = rivalGuard.check(remote);
+    if (rivalry !== undefined) return rivalry;
     const refusal = admission.admit(remote);
     if (this.#isOfOther(remote) || refusal?.reason === 'other-history') others.note(remote);
     unknownPeers.note(remote, refusal === undefined);

@@ -31,7 +31,9 @@ export interface NodeOptions {
   /** Continues from an old disk image, as a node that has lost data and votes. */
   readonly acceptRollback?: boolean | undefined;
   /** What the operator vouches for, so that the node need not wait for other machines. */
-  readonly trust?: readonly ('clock' | 'copy')[] | undefined;
+  readonly trust?: readonly ('clock' | 'copy' | 'init')[] | undefined;
+  /** Before it creates a cluster, the node listens for an existing one that knows its address. */
+  readonly listensFirst?: boolean | undefined;
   /** Returns a value that differs in a copy of the open data directory, if the system has one. */
   readonly directoryBirth?: (() => Promise<string | undefined>) | undefined;
   readonly storage?: StorageOptions | undefined;

@@ -80,6 +80,7 @@ export async function openDirectory(
     readonly name: string | undefined;
     readonly intent: NodeIntent;
     readonly acceptRollback?: boolean | undefined;
+    readonly trust?: readonly string[] | undefined;
   },
 ): Promise<OpenedDirectory> {
   const { disk, random } = env;
@@ -94,6 +95,8 @@ export async function openDirectory(
     const { acceptRollback = false } = options;
     const starts = await StartLog.open(disk, acceptRollback);
     const isKnown = (await readIdentity(disk)) !== undefined;
+    const isInit = isKnown || options.intent.kind === 'init';
+    if (isInit && options.trust?.includes('init') !== true) starts.refuseRival();
     const restored = await startRestored(disk, isKnown);
     if (isKnown && notice !== undefined)
       env.log.warn(`converting the data directory: ${notice}`, { code: 'KV_NO_WAY_BACK' });
@@ -198,7 +201,7 @@ function startIntent(intent: NodeIntent): StartIntent {
     case 'init':
       return { kind: 'init', clusterName: intent.clusterName };
     case 'join':
-      return { kind: 'join', clusterId: intent.clusterId };
+      return intent;
     case 'restart':
       return { kind: 'restart' };
     default:

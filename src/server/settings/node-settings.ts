@@ -258,8 +258,8 @@ export const NODE_SETTINGS = [
   {
     name: 'trust',
     value: 'list',
-    helpValue: 'clock,copy',
-    help: "serve without waiting for absent nodes to confirm this machine's clock, or a copied data directory",
+    helpValue: 'clock,copy,init',
+    help: "serve without waiting for absent nodes to confirm this machine's clock, a copied data directory, or that --init takes no member's place",
   },
   ...PROCESS_SETTINGS,
 ] as const satisfies readonly Setting[];

@@ -78,11 +78,11 @@ const parseAddresses: Parse<readonly HostPort[]> = (text) => {
   return addresses;
 };
 
-const parseTrust: Parse<readonly ('clock' | 'copy')[]> = (text) => {
+const parseTrust: Parse<readonly ('clock' | 'copy' | 'init')[]> = (text) => {
   const words = splitList(text.toLowerCase());
-  return words.every((word) => word === 'clock' || word === 'copy')
+  return words.every((word) => word === 'clock' || word === 'copy' || word === 'init')
     ? words
-    : { wanted: 'use clock, copy or clock,copy' };
+    : { wanted: 'use clock, copy or init, or several with commas' };
 };
 
 export function oneOf<const T extends readonly string[]>(values: T): Parse<T[number]> {

@@ -62,7 +62,7 @@ export interface NodeConfig extends ServerConfig, BackupAccess {
   /** The longest time for which a busy node delays its ready file after a start. */
   readonly warmUpMs: number;
   readonly backgroundThreads: 'yield' | 'compete';
-  readonly trust: readonly ('clock' | 'copy')[];
+  readonly trust: readonly ('clock' | 'copy' | 'init')[];
 }
 
 const PEER_OFFSET = 1000;

@@ -60,7 +60,7 @@ export class GrpcTransport implements Transport {
     return this.#listener.listen(address);
   }
 
-  start(handler: PeerHandler, hello: () => Hello): void {
+  start(handler: PeerHandler, hello: (to?: PeerAddress) => Hello): void {
     assert(this.#node === undefined, 'a transport is started once');
     this.#node = {
       handler,
@@ -89,7 +89,7 @@ export class GrpcTransport implements Transport {
       redials: this.#redials,
       isStarved: () => this.#listener.pauses.isStarved,
       badFrames: this.#listener.badFrames,
-      hello: node.hello,
+      hello: () => node.hello(address),
       admit: (remote: Hello) => node.handler.admit(remote),
       refused: (error: KvError, by?: Hello) => {
         if (error.reason === 'tls-required') options.onTlsRequired?.();

@@ -11,7 +11,7 @@ import type {
 import type { RepairReply, RepairRequest } from '../../../core/repair/repair-messages.js';
 import { repairReplyBytes } from '../../../core/repair/repair-size.js';
 import type { Clock, Timer } from '../../../env/clock.js';
-import type { PeerHandler } from '../../../env/transport.js';
+import type { PeerAddress, PeerHandler } from '../../../env/transport.js';
 import {
   PeerService,
   type MetaRequest as MetaRequestMessage,
@@ -54,7 +54,7 @@ import type { Sender } from '../../security/io/peer-gate.js';
 /** The node behind the peer port. */
 export interface PeerNode {
   readonly handler: PeerHandler;
-  readonly hello: () => Hello;
+  readonly hello: (to?: PeerAddress) => Hello;
   /** Returns an error unless the call's connection may speak for this sender. */
   readonly authenticate: (call: Call, sender: Sender) => KvError | undefined;
 }

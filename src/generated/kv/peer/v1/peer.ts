@@ -139,7 +139,18 @@ export interface Hello {
     | Lineage
     | undefined;
   /** For a receiver whose log does not list the sender yet. Absent before release 0.5.0. */
-  readonly address?: PeerAddress | undefined;
+  readonly address?:
+    | PeerAddress
+    | undefined;
+  /** Set by the side that dials, if it expects a member. */
+  readonly callee?: Callee | undefined;
+}
+
+/** The member that a node expects at the address that it dials. */
+export interface Callee {
+  readonly name: string;
+  /** When the caller's data directory was first used, or 0 if it does not know. */
+  readonly callerSinceMs: number;
 }
 
 /** The address that a node advertises to its peers. */
@@ -1151,6 +1162,7 @@ function createBaseHello(): Hello {
     history: undefined,
     lineage: undefined,
     address: undefined,
+    callee: undefined,
   };
 }
 
@@ -1191,6 +1203,9 @@ export const Hello: MessageFns<Hello> = {
     }
     if (message.address !== undefined) {
       PeerAddress.encode(message.address, writer.uint32(98).fork()).join();
+    }
+    if (message.callee !== undefined) {
+      Callee.encode(message.callee, writer.uint32(106).fork()).join();
     }
     return writer;
   },
@@ -1302,6 +1317,71 @@ export const Hello: MessageFns<Hello> = {
             }
 
             message.address = PeerAddress.decode(reader, reader.uint32());
+            continue;
+          }
+          case 13: {
+            if (tag !== 106) {
+              break;
+            }
+
+            message.callee = Callee.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseCallee(): Callee {
+  return { name: "", callerSinceMs: 0 };
+}
+
+export const Callee: MessageFns<Callee> = {
+  encode(message: Callee, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.callerSinceMs !== 0) {
+      writer.uint32(16).uint64(message.callerSinceMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Callee {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCallee() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.callerSinceMs = longToNumber(reader.uint64());
             continue;
           }
         }
