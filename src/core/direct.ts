@@ -1,5 +1,6 @@
 import { utf8Encode } from '../stdx/bytes.js';
 import { murmur3_x86_32 } from '../stdx/murmur3.js';
+import type { Version } from './version/version.js';
 
 /**
  * The messages of direct quorums, in which a client asks a key's replicas itself (ADR 0046).
@@ -69,6 +70,8 @@ export interface DirectReply {
   readonly nowMs: number;
   /** A stall of the node through which the part may have waited before its `tookMs` began, or 0. */
   readonly stalledMs?: number;
+  /** In serial mode: the version of the replica's last vote in the key's partition, if it has one. */
+  readonly vote?: Version | undefined;
 }
 
 /** Tells a coordinator why it gets an operation from a client that uses direct quorums. */
@@ -105,4 +108,12 @@ const LEVELS: ReadonlySet<string> = new Set([
  */
 export function isDirectLevel(level: string): boolean {
   return LEVELS.has(level);
+}
+
+/** Whether a mode has direct quorums for this kind of request. In serial mode, only reads do. */
+export function isDirectMode(
+  mode: string | undefined,
+  { kind }: { readonly kind: string },
+): boolean {
+  return mode === 'lww' || (mode === 'serial' && (kind === 'get' || kind === 'exists'));
 }

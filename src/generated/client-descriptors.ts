@@ -1018,6 +1018,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"needed","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"needed"},
             {"name":"now_ms","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"nowMs"},
             {"name":"stalled_us","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"stalledUs"},
+            {"name":"vote","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","jsonName":"vote"},
           ],
           oneofDecl: [
             {"name":"_declined"},

@@ -4,7 +4,7 @@ import { percentText } from './latency-text.js';
 
 const REASONS: Readonly<Record<string, string>> = {
   client: 'their clients do not ask directly',
-  mode: 'their mode is not lww',
+  mode: 'their mode needs a coordinator',
   request: 'they are traced, cached or large',
   level: 'their level is never direct',
   limit: 'their namespace has a rate limit',

@@ -7,7 +7,7 @@ import {
   type ClientRequest,
   type ClientResult,
 } from '../../core/operations.js';
-import { compareVersions } from '../../core/version/version.js';
+import { isSame } from '../../core/serial/paxos-rules.js';
 import type { Timer } from '../../env/clock.js';
 import type { OperationContext } from '../operations/operation-context.js';
 import { isResponsive, type Attempt, type AttemptOwner } from '../operations/stall-detector.js';
@@ -230,7 +230,7 @@ export class DirectAttempt implements AttemptOwner {
     if (replica === this.#first) this.#isCounted = true;
     if (result.isHot === true && this.#owner !== undefined) this.#quorums.markHot(request);
     if (result.kind !== 'read') return 'served';
-    if (this.#read !== undefined && !isSame(this.#read, result)) {
+    if (this.#read !== undefined && !agree(this.#read, result)) {
       this.#reason = 'differ';
       return 'failed';
     }
@@ -397,7 +397,10 @@ function isOpen(state: PartState): boolean {
   return state === 'pending' || state === 'late';
 }
 
-function isSame(a: Read, b: Read): boolean {
-  if (a.version === undefined || b.version === undefined) return a.version === b.version;
-  return compareVersions(a.version, b.version) === 0 && a.direct?.checksum === b.direct?.checksum;
+function agree(a: Read, b: Read): boolean {
+  return (
+    isSame(a.version, b.version) &&
+    a.direct?.checksum === b.direct?.checksum &&
+    isSame(a.direct?.vote, b.direct?.vote)
+  );
 }

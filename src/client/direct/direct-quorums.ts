@@ -1,6 +1,7 @@
 import {
   fingerprintOf,
   isDirectLevel,
+  isDirectMode,
   type DirectReply,
   type Fallback,
   type IndirectReason,
@@ -25,7 +26,7 @@ export interface DirectStats {
   /** Operations for which the client asked the replicas itself, and needed no coordinator. */
   readonly direct?: number;
   /**
-   * The other operations on keys of `lww` namespaces, by the reason for a coordinator. It is not
+   * The other operations that their mode allows to be direct, by the reason for a coordinator. It is not
    * enumerable, so that every entry of the counters is a number.
    */
   readonly indirect?: Readonly<Partial<Record<IndirectReason, number>>>;
@@ -116,11 +117,11 @@ export class DirectQuorums {
   plan(request: ClientRequest, nowMs: number, isHot: boolean): DirectPlan | Fallback | undefined {
     const { map, routers } = this.#context.sources;
     const isEarly = this.#operations++ < FIRST_OPERATIONS;
-    if (isEarly || routers !== undefined || map?.modeOf(request.namespace) !== 'lww')
-      return undefined;
+    if (isEarly || routers !== undefined || map === undefined) return undefined;
+    if (!isDirectMode(map.modeOf(request.namespace), request)) return undefined;
     const plan = isHot ? 'hot' : this.#planWith(map, request, nowMs);
     if (typeof plan !== 'string') return plan;
-    if (plan === 'ring') this.#context.refresh();
+    if (plan === 'ring' && nowMs < rulesOf(map).all.untilMs) this.#context.refresh();
     this.count(plan);
     return { reason: plan, lostMs: 0, isCounted: false };
   }
@@ -142,7 +143,10 @@ export class DirectQuorums {
     const rule = levelRuleOf(plan.map, request);
     const set = rules.sets.get(plan.nodes);
     if (declined === 'ring') {
-      this.#coolDown(rules.all, declined, COOLDOWN_MS.ring);
+      // During an upgrade, replicas may decline every serial read, which must not cost the other namespaces.
+      if (plan.map.modeOf(request.namespace) === 'serial')
+        this.#coolDown(rule.all, declined, COOLDOWN_MS.namespace);
+      else this.#coolDown(rules.all, declined, COOLDOWN_MS.ring);
       this.#context.refresh();
     } else if (declined === 'moving' && set !== undefined) set.isMoving = true;
     else if (declined === 'level' && needed > 0) rule.needed = needed;
@@ -191,7 +195,8 @@ export class DirectQuorums {
 
   #planWith(map: TokenMap, request: ClientRequest, nowMs: number): DirectPlan | IndirectReason {
     if (!isPlain(request)) return 'request';
-    if (request.level !== '' && !isDirectLevel(request.level)) return 'level';
+    const { level } = request;
+    if (level !== '' && level !== 'serial' && !isDirectLevel(level)) return 'level';
     const { all, sets } = rulesOf(map);
     const rule = levelRuleOf(map, request);
     if (nowMs < all.untilMs) return all.reason;

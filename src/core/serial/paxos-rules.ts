@@ -1,4 +1,5 @@
 import { assert } from '../../stdx/assert.js';
+import type { RecordHead } from '../version/record.js';
 import { compareVersions, type Version } from '../version/version.js';
 import type { AcceptorState, OpenProposal, Proposal, Vote } from './serial-messages.js';
 
@@ -159,8 +160,30 @@ export function proposalToFinish(proposal: Proposal, watermarkMs: number): Propo
  * Returns a replica's vote with the highest ballot, whether open or committed. A vote that is not
  * above the watermark counts as none, because other replicas may have purged it.
  */
-function lastVoteOf({ head, open }: AcceptorState, watermarkMs: number): Vote | undefined {
+export function lastVoteOf({ head, open }: AcceptorState, watermarkMs: number): Vote | undefined {
   const isOpen = open !== undefined && isAbove(open.ballot, head?.ballot);
   const vote = isOpen ? { ballot: open.ballot, version: open.proposal.version } : head;
   return vote !== undefined && vote.ballot.ms > watermarkMs ? vote : undefined;
+}
+
+/** Whether a record is newer than the decision that the votes name, and too recent to have lost its vote to a purge. */
+export function isAheadOfVotes(
+  record: Version,
+  { version, watermarkMs }: Pick<QuorumState, 'version' | 'watermarkMs'>,
+): boolean {
+  return record.ms > watermarkMs && isAbove(record, version);
+}
+
+/** Marks the tombstone of a decided expiry. The sweeper's tombstone keeps the value's writer. */
+export const EXPIRY_WRITER = { writerHi: 0, writerLo: 0 } as const;
+
+export function isDecidedExpiry({
+  tombstone,
+  version,
+}: Pick<RecordHead, 'tombstone' | 'version'>): boolean {
+  return (
+    tombstone &&
+    version.writerHi === EXPIRY_WRITER.writerHi &&
+    version.writerLo === EXPIRY_WRITER.writerLo
+  );
 }

@@ -1,4 +1,4 @@
-import type { DirectPart } from '../../core/direct.js';
+import { isDirectMode, type DirectPart } from '../../core/direct.js';
 import { ERRORS, KvError } from '../../core/errors.js';
 import { HotSketch } from '../../core/hot/hot-sketch.js';
 import type { KeyHeat } from '../../core/hot/key-heat.js';
@@ -248,7 +248,9 @@ export class Coordinator {
     }
     const { fallback } = request;
     if (!running.isForwarded) {
-      const reason = namespace.mode === 'lww' ? (fallback?.reason ?? 'client') : 'mode';
+      const reason = isDirectMode(namespace.mode, request)
+        ? (fallback?.reason ?? 'client')
+        : 'mode';
       this.#metrics.indirect[reason].inc();
       this.#meter.coordinated(reason);
     }

@@ -1,6 +1,7 @@
 import {
   fingerprintOf,
   isDirectLevel,
+  isDirectMode,
   ttlToleranceMs,
   type DirectPart,
   type DirectReply,
@@ -15,19 +16,24 @@ import {
   type ClientRequest,
   type ClientResult,
 } from '../../core/operations.js';
+import { partitionOf } from '../../core/ring/token.js';
+import type { PartitionState } from '../../core/serial/serial-messages.js';
 import { encodeDataKey } from '../../core/version/data-key.js';
 import { expiredFormerly } from '../../core/version/expiry.js';
 import { digestOf } from '../../core/version/record-codec.js';
 import { expiryOf, expiryOfPut } from '../../core/version/time-to-live.js';
+import type { StoredRecord } from '../../core/version/record.js';
 import type { Version } from '../../core/version/version.js';
 import type { PauseWatch } from '../../measures/pause-watch.js';
 import { memoize } from '../../stdx/memoize.js';
+import { votedReadOf, type VotedRead } from './direct-serial-read.js';
 import { verifyReply } from './read.js';
 import type { WriteClientRequest } from './write-task.js';
 import { recordOf } from './write.js';
 import type { OperationContext } from '../routing/operation-context.js';
 import { isRefusal } from '../routing/replica-outcome.js';
 import type { ReplicaPlan } from '../routing/replica-plan.js';
+import { votersOf } from '../serial/voters.js';
 import type { HintSink, ReplicaService } from '../services.js';
 
 /** A valid request with a direct part. */
@@ -64,6 +70,8 @@ const ADVICE = {
   avoidThisNode: 'down',
 } as const satisfies Record<string, IndirectReason>;
 
+const INSPECT = { kind: 'inspect', keys: [], wantsValues: false } as const;
+
 const fingerprintOfPlan = memoize((plan: ReplicaPlan) => fingerprintOf(plan.replicas));
 
 /**
@@ -97,12 +105,17 @@ export class DirectReplica {
     }
     const plan = plans.planFor(namespace, token);
     const planned = { task, namespace, plan, stalledMs: this.#pauses.unreadMs, done };
-    if (namespace.mode !== 'lww') done(declinedResult(ADVICE.refreshRing));
+    if (
+      !isDirectMode(namespace.mode, request) ||
+      (part.role === 'hint' && namespace.mode !== 'lww')
+    )
+      done(declinedResult(ADVICE.refreshRing));
     else if (part.role === 'hint') this.#keepHint(planned, part.missed);
     else {
       const declined = this.#check(planned, part);
       if (declined !== undefined) done(declined);
       else if (request.kind === 'put' || request.kind === 'delete') this.#write(planned, request);
+      else if (namespace.mode === 'serial') this.#readSerial(planned);
       else this.#read(planned);
     }
   }
@@ -117,7 +130,11 @@ export class DirectReplica {
       return declinedResult('moving');
     if ((namespace.limit ?? namespace.keyLimit) !== undefined) return declinedResult('limit');
     const { level } = task.request;
-    const planned = plans.request(namespace, { operation: 'read', token: task.token, level });
+    const { token } = task;
+    const planned =
+      namespace.mode === 'serial'
+        ? votersOf(plans, { namespace: namespace.id, token })
+        : plans.request(namespace, { operation: 'read', token, level });
     // Only a coordinator explains a wrong level, or warns of missing replicas.
     if (planned instanceof KvError || plans.shortfall(namespace) !== undefined)
       return declinedResult('level');
@@ -184,23 +201,54 @@ export class DirectReplica {
   }
 
   #read(planned: PlannedPart): void {
-    const { task, done } = planned;
-    this.#readOwn(planned, task.request.kind === 'get' ? 'value' : 'digest', (digest, value) => {
-      const found = digest !== undefined && !digest.tombstone;
-      if (found && this.#mayHaveExpired(digest)) done(declinedResult('expiry'));
-      else
-        done({
-          kind: 'read',
-          found,
-          value: found ? value?.value : undefined,
-          version: digest?.version,
-          expiresAtMs: digest?.expiresAtMs,
-          coordinator: this.#ownName(),
-          tookMs: this.#tookMs(task),
-          trace: undefined,
-          direct: this.#served(planned, digest?.checksum ?? 0),
-        });
+    this.#readOwn(planned, modeOf(planned.task), (digest, record) => {
+      planned.done(this.#readResult(planned, { digest, record, vote: undefined }));
     });
+  }
+
+  /** Takes the vote before the record, so the record is at least as new as what the vote stands for. */
+  #readSerial(planned: PlannedPart): void {
+    const { task, plan, done } = planned;
+    const { epoch, namespace } = plan;
+    const { key } = task.request;
+    const readAfter = (state: PartitionState): void => {
+      this.#readOwn(planned, modeOf(task), (digest, record) => {
+        const address = { namespace, token: task.token, key };
+        const read = votedReadOf(state, address, { digest, record });
+        if (typeof read === 'string') done(declinedResult(read));
+        // A clock that was never compared may miss an expiry.
+        else if (read.digest?.expiresAtMs !== undefined && !this.#context.hlc.isCompared())
+          done(declinedResult('expiry'));
+        else done(this.#readResult(planned, read));
+      });
+    };
+    const inspect = {
+      kind: 'serial',
+      epoch,
+      namespace,
+      key: partitionOf(key),
+      body: INSPECT,
+    } as const;
+    this.#replica.handle(inspect, task.deadlineMs - task.startMs, (reply) => {
+      if (reply.kind === 'serial' && reply.body.kind === 'state') readAfter(reply.body);
+      else this.#fail(planned, reply);
+    });
+  }
+
+  #readResult(planned: PlannedPart, { digest, record, vote }: VotedRead): ClientResult {
+    const found = digest !== undefined && !digest.tombstone;
+    if (found && this.#mayHaveExpired(digest)) return declinedResult('expiry');
+    return {
+      kind: 'read',
+      found,
+      value: found && planned.task.request.kind === 'get' ? record?.value : undefined,
+      version: digest?.version,
+      expiresAtMs: digest?.expiresAtMs,
+      coordinator: this.#ownName(),
+      tookMs: this.#tookMs(planned.task),
+      trace: undefined,
+      direct: this.#served(planned, digest?.checksum ?? 0, vote),
+    };
   }
 
   /**
@@ -255,10 +303,7 @@ export class DirectReplica {
   #readOwn(
     planned: PlannedPart,
     mode: 'value' | 'digest',
-    onRead: (
-      digest: RecordDigest | undefined,
-      record?: ReturnType<typeof verifyReply>['record'],
-    ) => void,
+    onRead: (digest: RecordDigest | undefined, record?: StoredRecord) => void,
   ): void {
     const { task, plan } = planned;
     const { epoch, namespace } = plan;
@@ -307,9 +352,9 @@ export class DirectReplica {
     else done(new KvError('KV_UNAVAILABLE', `${name} did not confirm it`, { outcome: 'unknown' }));
   }
 
-  #served({ task, stalledMs }: PlannedPart, checksum: number): DirectReply {
+  #served({ task, stalledMs }: PlannedPart, checksum: number, vote?: Version): DirectReply {
     const nowMs = task.request.direct?.role === 'counted' ? this.#nowMs() : 0;
-    return { declined: undefined, checksum, needed: 0, nowMs, stalledMs };
+    return { declined: undefined, checksum, needed: 0, nowMs, stalledMs, vote };
   }
 
   #nowMs(): number {
@@ -324,4 +369,8 @@ export class DirectReplica {
   #tookMs({ startMs }: DirectTask): number {
     return this.#context.clock.monotonicMs() - startMs;
   }
+}
+
+function modeOf({ request }: DirectTask): 'value' | 'digest' {
+  return request.kind === 'get' ? 'value' : 'digest';
 }

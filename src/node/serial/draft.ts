@@ -1,7 +1,15 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { isPurgeable } from '../../core/repair/cut-offs.js';
-import { ballotAt, higherOf, isAbove, type QuorumState } from '../../core/serial/paxos-rules.js';
+import {
+  ballotAt,
+  EXPIRY_WRITER,
+  higherOf,
+  isAbove,
+  isAheadOfVotes,
+  isDecidedExpiry,
+  type QuorumState,
+} from '../../core/serial/paxos-rules.js';
 import type {
   KeyValue,
   PartitionRange,
@@ -90,8 +98,6 @@ export interface DraftBasis {
 }
 
 const NO_VALUE = new Uint8Array(0);
-/** Marks the tombstone of a decided expiry. The sweeper's tombstone keeps the value's writer. */
-const EXPIRY_WRITER = { writerHi: 0, writerLo: 0 } as const;
 
 /** Returns the keys whose records a command needs. A plain put or delete needs none. */
 export function keysReadBy(command: Command): readonly Uint8Array[] {
@@ -286,8 +292,7 @@ export class Draft {
 
   /** Requires a decision at or above `version`, unless the partition already has one. */
   #requireDecisionOf(version: Version): void {
-    const { quorumState } = this.#basis;
-    if (version.ms <= quorumState.watermarkMs || !isAbove(version, quorumState.version)) return;
+    if (!isAheadOfVotes(version, this.#basis.quorumState)) return;
     this.#needsDecision = true;
     this.#newest = higherOf(version, this.#newest);
   }
@@ -431,14 +436,6 @@ export class Draft {
     const { namespace, token } = this.#basis.address;
     return encodeDataKey({ namespace, token, key });
   }
-}
-
-function isDecidedExpiry({ tombstone, version }: StoredRecord): boolean {
-  return (
-    tombstone &&
-    version.writerHi === EXPIRY_WRITER.writerHi &&
-    version.writerLo === EXPIRY_WRITER.writerLo
-  );
 }
 
 function repeatOf({ hash, call }: Write, receipt: Receipt): Effect {

@@ -6,6 +6,7 @@ import {
   type Fallback,
   type IndirectReason,
 } from '../../core/direct.js';
+import type { Version } from '../../core/version/version.js';
 import { BadFrame } from './bad-frame.js';
 import type { ProtoReader } from './proto-reader.js';
 import type { ProtoWriter } from './proto-writer.js';
@@ -58,6 +59,7 @@ export function writeDirectReply(writer: ProtoWriter, field: number, reply: Dire
   writer.uint(3, reply.needed);
   writer.uint(4, reply.nowMs);
   writer.uint(5, Math.round(1000 * (reply.stalledMs ?? 0)));
+  if (reply.vote !== undefined) writer.version(6, reply.vote);
   writer.end(start);
 }
 
@@ -69,16 +71,18 @@ export function readDirectReply(reader: ProtoReader): DirectReply {
   let nowMs = 0;
   let needed = 0;
   let stalledMs = 0;
+  let vote: Version | undefined;
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === 8) declined = reasonAt(reader.uint());
     else if (tag === 16) checksum = reader.uint();
     else if (tag === 24) needed = reader.uint();
     else if (tag === 32) nowMs = reader.uint();
     else if (tag === 40) stalledMs = reportedMs(reader);
+    else if (tag === 50) vote = reader.version();
     else reader.skip(tag);
   }
   reader.leave(outer);
-  return { declined, checksum, needed, nowMs, stalledMs };
+  return { declined, checksum, needed, nowMs, stalledMs, vote };
 }
 
 export function writeFallback(writer: ProtoWriter, field: number, fallback: Fallback): void {

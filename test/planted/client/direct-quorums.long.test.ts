@@ -5,6 +5,7 @@ import type { ClientConnection } from '../../../src/client/transport.js';
 import { KvError } from '../../../src/core/errors.js';
 import { isWrite, type ClientResult } from '../../../src/core/operations.js';
 import { DirectReplica } from '../../../src/node/coordinator/direct-replica.js';
+import { Acceptor } from '../../../src/node/serial/acceptor.js';
 import type { ScheduledFault } from '../../../src/sim/faults/fault.js';
 import { both, expectCaught, inMethod } from '../../support/sim/find-violation.js';
 import { keepNoHints } from '../keep-no-hints.js';
@@ -76,6 +77,17 @@ const asksForNoHint = inConnections(() => (right) => (request, remainingMs, done
   else right.operate(request, remainingMs, done);
 });
 
+/** A replica reads a serial key by what it has committed. Only a direct read inspects without keys or a range. */
+const ignoresOpenProposal = inMethod(Acceptor.prototype, 'handle', (right) => {
+  return function (this: Acceptor, ...[lane, request, done]) {
+    const isDirect = request.kind === 'inspect' && request.keys.length === 0 && !request.range;
+    right.call(this, lane, request, (reply) => {
+      const isState = !(reply instanceof KvError) && reply.kind === 'state';
+      done(isDirect && isState ? { ...reply, open: undefined } : reply);
+    });
+  };
+});
+
 /** The nodes pause in turn, for longer than a part may take. */
 const PAUSES = Array.from({ length: 6 }, (_, i): ScheduledFault => ({
   atMs: 20_000 + i * 6_000,
@@ -104,6 +116,12 @@ describe('the simulator detects a direct quorum', () => {
     const options = { seeds: [2, 3, 4, 5, 6], nodes: 3, clients: 12, minutes: 1 };
     const rule = 'acknowledged-write-lost';
     await expectCaught({ plant: comparesNothing, rule, faults: 'none', ...options });
+  });
+
+  it('that reads a serial key without its open proposal', async () => {
+    const options = { seeds: 5, nodes: 3, clients: 12, minutes: 1, faults: 'none' } as const;
+    const rule = 'not-linearizable';
+    await expectCaught({ plant: ignoresOpenProposal, rule, mode: 'serial', ...options });
   });
 
   it('that leaves a missed replica without a hint', async () => {

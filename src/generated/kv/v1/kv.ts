@@ -452,6 +452,8 @@ export interface DirectReply {
   readonly nowMs: number;
   /** A stall of the node through which the part may have waited before it was read. */
   readonly stalledUs: number;
+  /** In serial mode: the version of the replica's last vote in the key's partition. Empty if it has none. */
+  readonly vote: Uint8Array;
 }
 
 /** Why a client that uses direct quorums sends this operation to a coordinator. */
@@ -2897,7 +2899,7 @@ export const DirectPart: MessageFns<DirectPart> = {
 };
 
 function createBaseDirectReply(): DirectReply {
-  return { declined: undefined, checksum: 0, needed: 0, nowMs: 0, stalledUs: 0 };
+  return { declined: undefined, checksum: 0, needed: 0, nowMs: 0, stalledUs: 0, vote: new Uint8Array(0) };
 }
 
 export const DirectReply: MessageFns<DirectReply> = {
@@ -2916,6 +2918,9 @@ export const DirectReply: MessageFns<DirectReply> = {
     }
     if (message.stalledUs !== 0) {
       writer.uint32(40).uint64(message.stalledUs);
+    }
+    if (message.vote.length !== 0) {
+      writer.uint32(50).bytes(message.vote);
     }
     return writer;
   },
@@ -2971,6 +2976,14 @@ export const DirectReply: MessageFns<DirectReply> = {
             }
 
             message.stalledUs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.vote = reader.bytes();
             continue;
           }
         }

@@ -38,8 +38,9 @@ it('ignores the times that a client of release 0.7.0 took from its own clock', (
   });
 });
 
-it("carries a node's stall to its client", () => {
-  const direct = { declined: undefined, checksum: 3, needed: 0, nowMs: 5, stalledMs: 120.5 };
+it("carries a node's stall and vote to its client", () => {
+  const vote = { ms: 7, logical: 1, writerHi: 2, writerLo: 3 };
+  const direct = { declined: undefined, checksum: 3, needed: 0, nowMs: 5, stalledMs: 120.5, vote };
   const writer = new ProtoWriter(0);
   writeOpResult(writer, { id: 1, result: { ...declinedResult('down'), direct } });
   const bytes = ServerFrame.encode(ServerFrame.decode(writer.finish())).finish();
