@@ -25,8 +25,6 @@ spec:
   subject:
     organizations: [{{ quote $.Values.tls.cluster }}]
     organizationalUnits: [{{ .kind }}]
-    # Lets a revocation cover the certificates of the last 5 minutes.
-    localities: [not-backdated]
   privateKey: { algorithm: ECDSA, size: 256, rotationPolicy: Always }
   usages: [digital signature, client auth{{ if .hosts }}, server auth{{ end }}]
   {{- if .hosts }}

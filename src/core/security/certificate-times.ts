@@ -1,15 +1,16 @@
 import { formatDuration } from '../../stdx/duration.js';
 import { KvError } from '../errors.js';
 
-/** A certificate is valid from this long before its issue, so that a slow clock accepts it. */
+/** A certificate from kv is valid from this long before its issue, so that a slow clock accepts it. */
 export const BACKDATE_MS = 5 * 60_000;
 
 /**
  * Whether a certificate was issued before a revocation at `certsSinceMs` (0 if there was none).
+ * `issuedMs` is when its validity would start if kv had issued it.
  * Certificates hold whole seconds, so one from the second of the revocation counts as revoked.
  */
-export function isRevoked(notBeforeMs: number, certsSinceMs: number): boolean {
-  return certsSinceMs > 0 && notBeforeMs + BACKDATE_MS <= certsSinceMs;
+export function isRevoked(issuedMs: number, certsSinceMs: number): boolean {
+  return certsSinceMs > 0 && issuedMs + BACKDATE_MS <= certsSinceMs;
 }
 
 /**
@@ -25,7 +26,7 @@ export function revokedUpTo(clusterMs: number, callerMs = 0): number {
   );
 }
 
-/** When a certificate is valid. Releases before 0.4.0 do not report the start. */
+/** When a certificate is valid. */
 export interface Validity {
   readonly validFromMs?: number | undefined;
   readonly expiresAtMs: number;

@@ -90,6 +90,7 @@ export async function issueCertificate(
     signingAlgorithm: algorithm,
     publicKey: keys.publicKey,
     signingKey: await webcrypto.subtle.importKey('pkcs8', secret, algorithm, false, ['sign']),
+    // Nodes know a backdated certificate by the first three, in this order: see `isIssuedByKv`.
     extensions: [
       new x509.BasicConstraintsExtension(false, undefined, true),
       new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),

@@ -26,17 +26,39 @@ export interface CertificateError {
   readonly message: string;
 }
 
+/**
+ * The first extensions of every certificate from kv, in DER: critical basic constraints, a critical
+ * key usage of signatures only, and the start of the subject's key id.
+ */
+const KV_EXTENSIONS = Buffer.from(
+  ['300c0603551d130101ff04023000', '300e0603551d0f0101ff040403020780', '301d0603551d0e'].join(''),
+  'hex',
+);
+/** 16 random bytes, without their leading zeros. */
+const KV_SERIAL = /^[0-9a-f]{24,32}$/i;
+const DAY_MS = 86_400_000;
+
 /** Returns undefined unless the subject has exactly one cluster, kind and name. */
 export function holderOf(certificate: PeerCertificate): Holder | undefined {
   // A repeated field is an array, and an empty subject is absent.
-  const { O: cluster, OU: kind, CN: name, L }: Record<string, unknown> = { ...certificate.subject };
+  const { O: cluster, OU: kind, CN: name }: Record<string, unknown> = { ...certificate.subject };
   if (typeof cluster !== 'string' || typeof name !== 'string') return undefined;
   if (!isHolderKind(kind)) return undefined;
   const validFromMs = Date.parse(certificate.valid_from);
-  // X.509 has no time of issue. A guess could revoke certificates that earlier releases accept.
-  const issuedMs = validFromMs - ([L].flat().includes('not-backdated') ? BACKDATE_MS : 0);
   const expiresMs = Date.parse(certificate.valid_to);
+  // X.509 has no time of issue. The start of validity stands for it, except in kv's own certificates.
+  const isOwn = isIssuedByKv(certificate, expiresMs - validFromMs);
+  const issuedMs = Math.max(0, validFromMs - (isOwn ? 0 : BACKDATE_MS));
   return { cluster, kind, name, issuedMs, validFromMs, expiresMs };
+}
+
+/**
+ * Whether `issueCertificate` wrote a certificate. Its issuer proves nothing, because other tools can
+ * sign with kv's authority, and kv with any other. A wrong "no" only revokes more.
+ */
+function isIssuedByKv({ raw, serialNumber }: PeerCertificate, validMs: number): boolean {
+  // The backdating adds minutes to a lifetime of days, whereas openssl counts whole days.
+  return raw.includes(KV_EXTENSIONS) && KV_SERIAL.test(serialNumber) && validMs % DAY_MS !== 0;
 }
 
 /** Explains a verification failure. Quotes no text of the certificate, which anyone can write. */

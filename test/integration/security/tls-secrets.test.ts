@@ -134,16 +134,12 @@ describe("cert-manager's Secret", () => {
     expect([directory.generation(), directory.hasLapsed(own)]).toEqual([3, true]);
   });
 
-  it.each([
-    { subject: `L=not-backdated, ${N1}`, missedMs: 0 },
-    { subject: `L=Leeds, L=not-backdated, ${N1}`, missedMs: 0 },
-    { subject: `L=Leeds, ${N1}`, missedMs: 300_000 },
-  ])('for $subject can be revoked after $missedMs ms', async ({ subject, missedMs }) => {
-    const files = await secret(subject, root);
+  it('is covered by a revocation from its first second on, and is not valid earlier', async () => {
+    const files = await secret(N1, root);
     const fromMs = new x509.X509Certificate(files.cert).notBefore.getTime();
     const dir = mount(files);
     const issuedMs = open(dir).current()?.own.issuedMs ?? NaN;
-    expect([-1, 0].map((ms) => isRevoked(issuedMs, fromMs + missedMs + ms))).toEqual([false, true]);
+    expect([-1, 0].map((ms) => isRevoked(issuedMs, fromMs + ms))).toEqual([false, true]);
 
     const clock = Object.assign(new SystemClock(), { wallMs: () => fromMs - 1 });
     expect(() => open(dir, { clock })).toThrow('the certificate is valid from');
