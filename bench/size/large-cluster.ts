@@ -25,7 +25,7 @@ export function descriptorOf(node: number): NodeDescriptor {
     rack: `rack${host % RACKS}`,
     dc: 'dc1',
     addresses: addressesOf(node),
-    release: '0.3.0',
+    release: '1.0.0',
   };
 }
 

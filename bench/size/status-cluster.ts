@@ -117,7 +117,7 @@ export class StatusCluster {
       clock,
       ownId: members[0]!.nodeId,
       name: 'n1',
-      facts: { release: '0.3.0' },
+      facts: { release: '1.0.0' },
       peers: {
         nameOf: (id: string) => members[this.#positionOf(id)]!.name,
         linkTo: (id: string) => ({
@@ -270,7 +270,7 @@ function metadataOf({
         peerPort: port + 1,
         httpPort: port + 2,
       },
-      release: '0.3.0',
+      release: '1.0.0',
       state: 'normal',
       tokens: [...slots.subarray(at * vnodes, (at + 1) * vnodes).sort()].map(
         (slot) => slot * SLOT_SIZE,
@@ -336,7 +336,7 @@ function typicalReport(
     ...{
       reads: operations,
       writes: operations,
-      release: '0.3.0',
+      release: '1.0.0',
       nodeVersion: 'v22.12.0',
       pid: 4_242,
     },

@@ -3,7 +3,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { formatSize } from '../../src/stdx/size.js';
-import { earlierBuild, RELEASES } from '../../test/support/processes/earlier-build.js';
+import {
+  earlierBuild,
+  LAST_RELEASE,
+  RELEASES,
+} from '../../test/support/processes/earlier-build.js';
 import { DataSet } from '../support/data-set.js';
 import { BadOption, positiveOf, sizeOf } from '../support/flags.js';
 import { startRealCluster } from '../support/real-cluster.js';
@@ -35,9 +39,8 @@ const valueBytes = sizeOf('--size', flags.size);
 const data = new DataSet('key', positiveOf('--keys', flags.keys), valueBytes);
 const names = Object.keys(STEPS);
 if (!names.includes(flags.until)) throw new BadOption(`--until must be one of ${names.join(', ')}`);
-const commit = Object.entries(RELEASES).find(([release]) => release === flags.release)?.[1];
-if (flags.release !== undefined && commit === undefined)
-  throw new BadOption(`--release must be one of ${Object.keys(RELEASES).join(', ')}`);
+if (flags.release !== undefined && flags.release !== LAST_RELEASE)
+  throw new BadOption(`--release must be ${LAST_RELEASE}`);
 
 const root = flags.dir ?? mkdtempSync(join(tmpdir(), 'kv-life-'));
 const dir = join(root, `${data.keys}x${valueBytes}-${flags.release ?? 'current'}`);
@@ -48,7 +51,7 @@ const progress: Progress = existsSync(file)
   : { filled: 0, putUs: [], fullBytes: 0, steps: {} };
 const save = (): void => writeFileSync(file, JSON.stringify(progress));
 
-const launcher = commit === undefined ? undefined : await earlierBuild(commit);
+const launcher = flags.release && (await earlierBuild(RELEASES[LAST_RELEASE]));
 const nodes = existsSync(join(dir, 'n2')) ? 2 : 1;
 const cluster = await startRealCluster(nodes, launcher, { keptIn: dir });
 const client = cluster.client();

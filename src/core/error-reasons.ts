@@ -14,6 +14,7 @@ export const ERROR_REASONS = [
   ...['tls-required', 'login-required', 'wrong-password', 'bad-certificate', 'bad-subject'],
   ...['login-revoked', 'spare-revoked'],
   // The node's release is too old for the request.
+  'older-release',
   ...['missing-method', 'unknown-action', 'lacks-modes', 'lacks-limits', 'lacks-compression'],
   ...['lacks-objects', 'lacks-hosts', 'lacks-in-place', 'lacks-feed'],
   // A file was refused.

@@ -343,8 +343,8 @@ export const ERRORS = {
   ),
   KV_FORMAT_UNKNOWN: row(
     [78, 'FAILED_PRECONDITION', false],
-    'This version of kv does not support the format of the data or cluster metadata.',
-    'Use the version of kv that wrote it, or a newer one.',
+    'This version of kv does not support the format of the data or cluster metadata, or the release of a node or router.',
+    'Use the version of kv that wrote the data, or a newer one; upgrade an old node or router as the message says.',
   ),
   KV_CLOCK_SKEW: row(
     [78, 'FAILED_PRECONDITION', false],

@@ -13,6 +13,30 @@ export const EARLIER_RELEASES = [
   { release: '0.1.0', metadata: 4, data: 1 },
 ] as const;
 
+/** A cluster rolls only from this release. */
+const [PREVIOUS] = EARLIER_RELEASES;
+
+/**
+ * Returns the refusal of a node or router that is older than the previous release.
+ * @param format the newest metadata format that it knows, whatever format its cluster has stored
+ */
+export function refuseOlder(who: string, format = 0): KvError | undefined {
+  if (format >= PREVIOUS.metadata) return undefined;
+  const { release } = PREVIOUS;
+  return new KvError(
+    'KV_FORMAT_UNKNOWN',
+    `${who} runs a release before kv ${release}, which later releases do not work with: ` +
+      `upgrade all nodes and routers to ${release} first, or stop them all and upgrade them together`,
+    { reason: 'older-release' },
+  );
+}
+
+/** Like `refuseOlder`, for a report, which names only a release. */
+export function refuseOlderRelease(who: string, release: string): KvError | undefined {
+  const earlier = EARLIER_RELEASES.find((one) => one.release === release);
+  return earlier && refuseOlder(who, earlier.metadata);
+}
+
 /**
  * Whether the error is a notice: the node has not made the change yet, so that the caller can first
  * warn that it rules out a return to an earlier release.

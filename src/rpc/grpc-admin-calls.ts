@@ -1,5 +1,6 @@
 import type { MethodDefinition } from '@grpc/grpc-js';
 import { KvError } from '../core/errors.js';
+import { refuseOlder } from '../core/releases.js';
 import type { DescribeQuery, DescribeView } from '../core/views/describe-views.js';
 import type { WatchTick } from '../core/views/event-views.js';
 import type { Clock } from '../env/clock.js';
@@ -72,7 +73,11 @@ class AdminClient {
     const response = this.#known.describe((request) =>
       this.#caller.unary(AdminService.describe, { sync: query?.sync, ...request }, timeoutMs),
     );
-    return this.#read(response, describeFromMessage);
+    return this.#read(response, (message) => {
+      const refusal = refuseOlder(message.name, message.formats?.metadata);
+      if (refusal !== undefined) throw refusal;
+      return describeFromMessage(message);
+    });
   }
 
   watch(options: { readonly intervalMs: number }, signal: AbortSignal): AsyncIterable<WatchTick> {

@@ -1,5 +1,10 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { earlierBuild, RELEASE_NAMES, RELEASES } from '../support/processes/earlier-build.js';
+import {
+  earlierBuild,
+  lastLibrary,
+  RELEASE_NAMES,
+  RELEASES,
+} from '../support/processes/earlier-build.js';
 import { RealCluster } from '../support/processes/real-cluster.js';
 import { Stage } from '../support/processes/stage.js';
 
@@ -10,8 +15,9 @@ it.each(RELEASE_NAMES)('delivers a hint that %s stored', async (release) => {
   const cluster = new RealCluster(stage);
   const old = await cluster.startNode('n1', ['--init'], launcher);
   const absent = await cluster.startNode('n2', ['--join', old.ready.listen], launcher);
-  await cluster.settled();
-  await using before = cluster.client([old.client]);
+  const { connect } = await lastLibrary();
+  await using before = await connect(old.ready.listen);
+  await expect.poll(async () => (await before.status()).ring.agreed).toBe(2);
   // The first write opens the cluster, which needs both nodes.
   await before.put('k', 'old', { timeoutMs: 30_000 });
   await absent.process.kill();

@@ -1,12 +1,7 @@
 import { copyFileSync, mkdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import {
-  earlierBuild,
-  featuresOf,
-  RELEASE_NAMES,
-  RELEASES,
-} from '../support/processes/earlier-build.js';
+import { earlierBuild, LAST_RELEASE, RELEASES } from '../support/processes/earlier-build.js';
 import { RealCluster } from '../support/processes/real-cluster.js';
 import { WarmStage } from '../support/processes/warm-stage.js';
 
@@ -24,7 +19,8 @@ beforeAll(async () => {
 
 afterAll(() => stage.clear());
 
-it.each(RELEASE_NAMES)('the library of %s works against nodes of this build', async (release) => {
+it('the library of the last release works against nodes of this build', async () => {
+  const release = LAST_RELEASE;
   // The program imports `kv` by its name, as an application with that release does.
   const app = join(stage.dir, release);
   mkdirSync(join(app, 'node_modules'), { recursive: true });
@@ -33,8 +29,7 @@ it.each(RELEASE_NAMES)('the library of %s works against nodes of this build', as
   await using kv = cluster.client();
   await kv.put(`${release}:newer`, 'from this build', { timeoutMs: 30_000 });
 
-  const features = featuresOf(release);
-  const args = ['program.mjs', cluster.endpoints(), release, ...features];
+  const args = ['program.mjs', cluster.endpoints(), release];
   const program = stage.run([process.execPath, ...args], { cwd: app });
   expect((await program.ended).code, program.stderr).toBe(0);
   expect(program.stdout).toBe('passed\n');

@@ -1,12 +1,11 @@
-// node program.mjs ENDPOINTS RELEASE FEATURE...: uses those features with the installed library.
+// node program.mjs ENDPOINTS RELEASE: uses each feature with the installed library.
 import assert from 'node:assert/strict';
 import * as library from 'kv';
 import { GrpcClientTransport } from 'kv/grpc';
 import { systemEnv } from 'kv/system-env';
 
-const [endpoints, release, ...features] = process.argv.slice(2);
+const [endpoints, release] = process.argv.slice(2);
 const timeoutMs = 30_000;
-/** All releases share the cluster, so each has its own keys. */
 const own = (name) => `${release}:${name}`;
 const bytes = (text) => new TextEncoder().encode(text);
 
@@ -22,7 +21,7 @@ async function collect(items, map) {
   return all;
 }
 
-/** What a program does with each feature. The library has no calls for the other features. */
+/** What a program does with each feature. */
 const USES = {
   async lww() {
     const env = systemEnv();
@@ -121,5 +120,5 @@ const USES = {
     }),
 };
 
-for (const feature of features) await USES[feature]?.();
+for (const use of Object.values(USES)) await use();
 console.log('passed');

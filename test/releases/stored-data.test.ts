@@ -4,11 +4,11 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, expect, it, onTestFinished } from 'vitest';
 import type { KvClient } from '../../src/client/client.js';
-import { connect } from '../../src/client/grpc/connect.js';
 import { FakeS3 } from '../support/objects/fake-s3.js';
 import {
   earlierBuild,
   featuresOf,
+  lastLibrary,
   RELEASE_NAMES,
   RELEASES,
   type Feature,
@@ -42,7 +42,6 @@ const REDIS = ['--redis-listen', '127.0.0.1:0'];
 const PASSWORD = 'correct-horse-battery';
 const BUCKET = 's3://backups/prod';
 
-/** Runs the commands of this build for all releases. */
 const warm = new WarmStage();
 afterAll(() => warm.clear());
 
@@ -81,15 +80,10 @@ class Upgrade {
     return this.#features.includes(feature);
   }
 
-  /** Runs a command of the node's own build. This is slow, and matters only if it writes a file. */
-  ownCommand(line: string): Promise<string> {
-    return this.command(line, this.#launcher);
-  }
-
-  /** Runs a command, by default of this build, and returns its output. */
-  async command(line: string, launcher?: string): Promise<string> {
+  /** Runs a command of the node's own build, and returns its output. */
+  async command(line: string): Promise<string> {
     const env = { KV_ENDPOINTS: this.node.ready.listen, ...this.env };
-    const options = { launcher, cwd: this.stage.dir, env };
+    const options = { launcher: this.#launcher, cwd: this.stage.dir, env };
     const { code, stdout, stderr } = await warm.command(line.split(' '), options);
     expect(code, `${line}: ${stderr}`).toBe(0);
     return stdout;
@@ -113,8 +107,9 @@ class Upgrade {
     this.#node = await startOtherBuild(this.stage, 'n1', start);
   }
 
-  client(): Promise<KvClient> {
-    return connect(this.node.ready.listen, { timeoutMs: 30_000 });
+  async client(): Promise<KvClient> {
+    const { connect } = await lastLibrary();
+    return await connect(this.node.ready.listen, { timeoutMs: 30_000 });
   }
 
   redis(commands: string): Promise<string> {
@@ -185,7 +180,7 @@ async function backUp(upgrade: Upgrade): Promise<readonly string[]> {
     const s3 = await FakeS3.start();
     onTestFinished(() => s3.close());
     const key = join(upgrade.stage.dir, 'backup.key');
-    await upgrade.ownCommand(`backup keygen ${key}`);
+    await upgrade.command(`backup keygen ${key}`);
     upgrade.env = { KV_S3_ENDPOINT: s3.endpoint, KV_BACKUP_KEY_FILE: key, ...s3.env };
   }
   // The stop also writes the index, so that this build reads tables as well as a log's tail.
@@ -252,7 +247,7 @@ const leaveSetting: Leave = async (upgrade) => {
 
 const leaveFeed: Leave = async (upgrade) => {
   const changes = async (flags: string) =>
-    (await upgrade.ownCommand(`changes -n fed ${flags}`))
+    (await upgrade.command(`changes -n fed ${flags}`))
       .split('\n')
       .filter(Boolean)
       .map((row) => JSON.parse(row) as { readonly key: string })

@@ -4,7 +4,7 @@ import { mergeErrors } from './merge-errors.js';
 interface FailoverPolicy<Node, T> {
   /** Whether to leave the remaining nodes untried, as after a deadline. */
   readonly isOver?: () => boolean;
-  /** Sees each failure, and says whether to try the next node. Default: if it is retryable. */
+  /** Sees each failure, and says whether to try the next node. Default: if another may succeed. */
   readonly movesOn?: (error: KvError, node: Node) => boolean;
   /** Decides the outcome once no node is left. Default: it throws the merged errors. */
   readonly exhausted?: (errors: readonly KvError[]) => T;
@@ -14,7 +14,7 @@ interface FailoverPolicy<Node, T> {
 export async function failOver<Node, T>(
   nodes: Iterable<Node>,
   attempt: (node: Node) => Promise<T>,
-  { isOver, movesOn = ({ row }) => row.retryable, exhausted }: FailoverPolicy<Node, T> = {},
+  { isOver, movesOn = mayPassElsewhere, exhausted }: FailoverPolicy<Node, T> = {},
 ): Promise<T> {
   const errors: KvError[] = [];
   for (const node of nodes) {
@@ -29,4 +29,8 @@ export async function failOver<Node, T>(
   }
   if (exhausted === undefined) throw mergeErrors(errors);
   return exhausted(errors);
+}
+
+function mayPassElsewhere({ row, reason }: KvError): boolean {
+  return row.retryable || reason === 'older-release';
 }

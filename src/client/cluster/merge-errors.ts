@@ -15,6 +15,8 @@ export function mergeErrors(errors: readonly KvError[]): KvError {
   if (errors.every((error) => error instanceof HandshakeError))
     return new KvError('KV_TLS_FAILED', first.message, { reason, subject, cause: first });
   if (errors.length === 1) return first;
+  // One sentence says what to do about all such nodes.
+  if (errors.every((error) => error.reason === 'older-release')) return first;
   const counts = new Map<string, number>();
   for (const { message } of errors) counts.set(message, (counts.get(message) ?? 0) + 1);
   const texts = [...counts].map(([text, count]) => (count > 1 ? `${text} (${count} times)` : text));
@@ -23,7 +25,7 @@ export function mergeErrors(errors: readonly KvError[]): KvError {
   return new KvError(first.code, message, { reason, subject, hints, cause: errors });
 }
 
-/** Whether a certificate, a login or a role was refused. Waiting does not help. */
+/** Whether a certificate, a login, a role or a release was refused. Waiting does not help. */
 export function isRefusal(error: KvError): boolean {
-  return error.row.exit === ERRORS.KV_FORBIDDEN.exit;
+  return error.row.exit === ERRORS.KV_FORBIDDEN.exit || error.reason === 'older-release';
 }

@@ -43,7 +43,7 @@ export interface PageSource {
 /** Errors that waiting does not cure, but that another node may not have. */
 const OF_ONE_NODE: readonly ErrorCode[] = [
   'KV_NOT_A_KV_NODE',
-  'KV_PLAN_REFUSED',
+  'KV_FORMAT_UNKNOWN',
   'KV_CLUSTER_MISMATCH',
   'KV_CLOCK_SKEW',
   'KV_STORE_FAILED',

@@ -7,6 +7,7 @@ import {
   type ClientRequest,
   type ClientResult,
 } from '../../core/operations.js';
+import { refuseOlder } from '../../core/releases.js';
 import type { Clock } from '../../env/clock.js';
 import { KvService } from '../../generated/kv/v1/kv.js';
 import {
@@ -31,6 +32,7 @@ import { clientOpBytes, SESSION_CHUNK_FIELD, writeClientOp } from '../../rpc/wir
 import { ProtoReader } from '../../rpc/wire/proto-reader.js';
 import { ProtoWriter } from '../../rpc/wire/proto-writer.js';
 import { decodeServerFrame, type OpResult } from '../../rpc/wire/server-frame.js';
+import { formatAddress } from '../../stdx/address.js';
 import { keepShapes } from '../../stdx/keep-shapes.js';
 import { QueueFull, showsStarvation, type AdmitsCluster } from '../transport.js';
 import { Linger } from './linger.js';
@@ -206,7 +208,7 @@ export class SessionStream {
         this.#write(writer, operation);
       },
     });
-    this.#link = new StreamLink(connection, this.#owner(), env);
+    this.#link = new StreamLink(connection, this.#owner(connection), env);
   }
 
   state(): StreamState {
@@ -360,7 +362,7 @@ export class SessionStream {
     return waitsForUpgrade(['a node'], 'redis');
   }
 
-  #owner(): StreamOwner {
+  #owner({ target }: Connection): StreamOwner {
     return {
       path: KvService.session.path,
       opened: () => {
@@ -377,7 +379,9 @@ export class SessionStream {
         const warmUpMs = Math.min(LIMITS.warmUpMs, Number(headers.get(WARM_UP_HEADER)[0]) || 0);
         this.#warmAtMs = this.#clock.monotonicMs() + warmUpMs;
         this.#routerDc = headers.get(ROUTER_HEADER)[0]?.toString() || undefined;
-        const refusal = this.#admits?.(String(clusterId ?? ''));
+        const refusal =
+          refuseOlder(formatAddress(target), Number(headers.get(FORMAT_HEADER)[0] ?? 0)) ??
+          this.#admits?.(String(clusterId ?? ''));
         if (refusal !== undefined) {
           this.#link.fail(refusal);
           return;

@@ -58,6 +58,7 @@ const CAUSES: Partial<Record<ErrorCode, Cause>> = {
   KV_STORE_FAILED: 'one node',
   KV_CORRUPT: 'one node',
   KV_CLOCK_SKEW: 'one node',
+  KV_FORMAT_UNKNOWN: 'one node',
 };
 
 /** The first `atOnce` retries are immediate. Then the delay doubles up to `maxMs`. */

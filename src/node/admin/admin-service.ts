@@ -11,6 +11,7 @@ import { DEFAULT_NAMESPACE, namespaceNamed } from '../../core/metadata/namespace
 import { effectiveReplication } from '../../core/metadata/replication.js';
 import { unknownNode } from '../../core/metadata/unknown-node.js';
 import { holderOf } from '../../core/rebalance/in-place.js';
+import { refuseOlderRelease } from '../../core/releases.js';
 import type { RepairResult, RepairCall } from '../../core/repair/repair-views.js';
 import { afterMoves } from '../../core/ring/rebalance.js';
 import { tokenOf } from '../../core/ring/token.js';
@@ -130,8 +131,10 @@ export class AdminService {
     return this.#parts.hot;
   }
 
-  /** Remembers a router's report. @throws KvError KV_NOT_READY, KV_USAGE */
+  /** Remembers a router's report. @throws KvError KV_NOT_READY, KV_USAGE, KV_FORMAT_UNKNOWN */
   reportRouter(report: RouterReport): RouterReported {
+    const refusal = refuseOlderRelease('this router', report.release);
+    if (refusal !== undefined) throw refusal;
     const { clusterId, epoch } = this.#view().metadata;
     this.#parts.routers.note(report);
     return { clusterId, epoch };

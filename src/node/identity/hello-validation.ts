@@ -4,6 +4,7 @@ import type { ClusterMetadata, MetadataEntry } from '../../core/metadata/cluster
 import { refuseRetired } from '../../core/metadata/member-changes.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import { areForked, historyOf } from '../../core/metadata/recoveries.js';
+import { refuseOlder } from '../../core/releases.js';
 import { contradicts, evaluateStart, type SeenStart, type StartClaim } from './peer-memory.js';
 
 export interface HelloCheck {
@@ -23,7 +24,11 @@ export interface HelloCheck {
  */
 export function validateHello(check: HelloCheck): KvError | undefined {
   const { remote, metadata, entryAt } = check;
-  const refusal = refuseWire(check) ?? refuseCluster(check) ?? refuseFormat(check);
+  const refusal =
+    refuseOlder(remote.name, remote.format) ??
+    refuseWire(check) ??
+    refuseCluster(check) ??
+    refuseFormat(check);
   // Compare the entries last. An old image may have decided entries of its own, and it must get the
   // rollback error, which stops it, instead of the error for a fork.
   return refusal ?? refuseIncarnation(check) ?? refuseHistory(remote, { metadata, entryAt });

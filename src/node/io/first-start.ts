@@ -44,7 +44,7 @@ export function foundersOf(join: readonly HostPort[]): readonly string[] {
  * founder reports that it has no cluster and is waiting with the same list. A node that lost its
  * data directory therefore finds or waits for its old cluster, and never creates a second one.
  * @throws KvError KV_CLUSTER_MISMATCH if the other nodes belong to different clusters; KV_FORBIDDEN
- * if the certificate of this node is revoked
+ * if the certificate of this node is revoked; KV_FORMAT_UNKNOWN if their release is too old
  */
 export function firstStep(
   { own, founders }: FirstStart,
@@ -52,8 +52,10 @@ export function firstStep(
 ): FirstStep {
   const cluster = clusterIn(responses);
   if (cluster !== undefined) return { kind: 'join', cluster };
-  const revocation = failuresIn(responses).find(isRevocation);
-  if (revocation !== undefined) throw revocation;
+  const refusal = failuresIn(responses).find(
+    (error) => isRevocation(error) || error.reason === 'older-release',
+  );
+  if (refusal !== undefined) throw refusal;
   const missing = responses.flatMap(({ address, ...reply }) => {
     const error = 'error' in reply ? reply.error : undefined;
     const waiting = error === undefined ? undefined : waitingFounders(error);

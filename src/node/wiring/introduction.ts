@@ -55,7 +55,8 @@ export class Introduction {
    * Greets a few members, and this node's previous address, where the original may still run. It
    * also pulls the log from seeds that this node does not know. A refusal arrives through
    * `onRefused`, which fails the node's readiness.
-   * @throws KvError if one of them refuses this node, or has different metadata
+   * @throws KvError if one of them refuses this node or has different metadata, or if most of them
+   * run a release that this one does not work with
    */
   async run(seeds: readonly PeerAddress[]): Promise<void> {
     if (!this.#isTentative) return;
@@ -83,11 +84,11 @@ export class Introduction {
       .filter(({ host, port }) => host !== own.host || port !== own.peerPort);
     const greet = (link: PeerLink): Promise<unknown> =>
       link.control({ kind: 'probe' }, LIMITS.metadataPullMs);
-    await Promise.all([
-      ...greeted.map((address) => this.#useNewLink(address, greet)),
+    const [replies] = await Promise.all([
+      Promise.all(greeted.map((address) => this.#useNewLink(address, greet))),
       this.#parts.unknownPeers.pullFrom(seeds),
     ]);
-    const failure = readiness.failure() ?? this.#refuseFork();
+    const failure = readiness.failure() ?? this.#refuseFork() ?? refusalOfMost(replies);
     if (failure !== undefined) throw failure;
     this.#isTentative = false;
   }
@@ -110,7 +111,7 @@ export class Introduction {
         return link.remote();
       },
     );
-    if (other?.nodeId !== nodeId || other.nonce === from.nonce) return;
+    if (other instanceof KvError || other?.nodeId !== nodeId || other.nonce === from.nonce) return;
     const refusal = cloneError(from);
     const message = `refused: ${refusal.message}`;
     this.#parts.events.emit({ kind: 'transport', severity: 'bad', message });
@@ -120,16 +121,12 @@ export class Introduction {
   /** Ends this process if a peer has refused its identity. */
   onRefused(error: KvError, by: Hello | undefined): void {
     const { directory } = this.#parts;
-    const { end, endRefused } = this.#parts.owner;
+    const { endRefused } = this.#parts.owner;
     if (!refusesIdentity(error.code)) return;
     if (this.#isTentative || error.code !== 'KV_CLONE') endRefused(error);
     // A twin with this node's id may stop it only while it is starting. Otherwise a copy could stop
     // the running original.
-    else if (by?.nodeId === directory.nodeId) return;
-    // Release 0.3.0 refuses the original along with its copy, and admits its next boot. Its refusal
-    // is therefore not recorded on disk.
-    else if (by?.lineage === undefined) end(error);
-    else endRefused(error);
+    else if (by?.nodeId !== directory.nodeId) endRefused(error);
   }
 
   /**
@@ -147,11 +144,11 @@ export class Introduction {
     );
   }
 
-  /** Uses a new link, because a link keeps its first hello. Returns undefined without a reply. */
+  /** Uses a new link, because a link keeps its first hello. Returns the error of a failure. */
   async #useNewLink<T>(
     address: PeerAddress,
     use: (link: PeerLink) => Promise<T>,
-  ): Promise<T | undefined> {
+  ): Promise<T | KvError> {
     const { transport, log } = this.#parts;
     const link = transport.link(address);
     try {
@@ -159,9 +156,20 @@ export class Introduction {
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
       log.debug('a greeting failed', { peer: address.nodeId, code: error.code });
-      return undefined;
+      return error;
     } finally {
       link.close();
     }
   }
+}
+
+/**
+ * Stops a rolling upgrade that skips a release at its first node, before it costs a quorum. A single
+ * member that was left behind stops nobody.
+ */
+function refusalOfMost(replies: readonly unknown[]): KvError | undefined {
+  const refusals = replies
+    .filter((reply) => reply instanceof KvError)
+    .filter(({ code }) => code === 'KV_FORMAT_UNKNOWN');
+  return refusals.length > replies.length / 2 ? refusals[0] : undefined;
 }

@@ -1,3 +1,4 @@
+import { refuseOlderRelease } from '../../core/releases.js';
 import { EVENT_KINDS, type EventView } from '../../core/views/event-views.js';
 import { isRequested } from '../../core/views/job-views.js';
 import type { NodeDetailView } from '../../core/views/node-views.js';
@@ -23,6 +24,9 @@ const eventKindOf = wordOf(...EVENT_KINDS);
 
 /** Parses a `Status` response. @throws BadFrame if it is invalid */
 export function statusFromMessage(message: StatusResponse): StatusView {
+  const release = message.nodes.find(({ viewing }) => viewing)?.report?.release;
+  const refusal = refuseOlderRelease(message.viewedFrom, release ?? '');
+  if (refusal !== undefined) throw refusal;
   return {
     ...message,
     health: healthOf(message.health),

@@ -6,6 +6,7 @@ import type {
   ReadRequest,
   WriteRequest,
 } from '../../../src/core/messages.js';
+import { METADATA_FORMAT } from '../../../src/core/metadata/cluster-metadata.js';
 import type { RepairReply, RepairRequest } from '../../../src/core/repair/repair-messages.js';
 import { RECORD_OVERHEAD } from '../../../src/core/version/record-codec.js';
 import type { DataCall, PeerAddress, PeerHandler } from '../../../src/env/transport.js';
@@ -47,7 +48,7 @@ export class ScriptedPeer implements PeerHandler {
     sequence: 42,
     wireMin: 1,
     wireMax: this.wireMax,
-    format: 1,
+    format: METADATA_FORMAT,
   });
 
   admit(): KvError | undefined {

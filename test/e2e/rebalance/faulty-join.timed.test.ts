@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import type { KvClient } from '../../../src/client/client.js';
 import type { StatusView } from '../../../src/core/views/status-views.js';
 import { eachAtOnce } from '../../../src/stdx/at-once.js';
-import { earlierBuild, RELEASES } from '../../support/processes/earlier-build.js';
+import { earlierBuild, LAST_RELEASE, RELEASES } from '../../support/processes/earlier-build.js';
 import { QuorumLoad } from '../../support/processes/quorum-load.js';
 import { RealCluster } from '../../support/processes/real-cluster.js';
 import { FAST_GOSSIP } from '../../support/processes/real-node.js';
@@ -78,7 +78,7 @@ async function expectWholeCopies(owners: RegExp): Promise<void> {
 beforeAll(async () => {
   stage = new Stage();
   cluster = new RealCluster(stage, FAST_GOSSIP);
-  const launcher = await earlierBuild(RELEASES['0.4.0']);
+  const launcher = await earlierBuild(RELEASES[LAST_RELEASE]);
   const seed = ['--join', (await cluster.startNode('n3', ['--init'], launcher)).ready.listen];
   await Promise.all(['n1', 'n2'].map((name) => cluster.startNode(name, seed)));
   await cluster.settled();
@@ -98,7 +98,7 @@ afterAll(async () => {
 });
 
 it(
-  'a join under load outlasts kills, damaged values, a full disk and a source of 0.4.0',
+  'a join under load outlasts kills, damaged values, a full disk and a source of the last release',
   { timeout: 180_000 },
   async () => {
     damage('n1', KEYS.slice(0, 40));

@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { connect, createServer, type AddressInfo } from 'node:net';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { Hello } from '../../../src/core/messages.js';
+import { METADATA_FORMAT } from '../../../src/core/metadata/cluster-metadata.js';
 import { linkFailureOf } from '../../../src/core/views/link-failures.js';
 import type { PeerHandler, PeerLink } from '../../../src/env/transport.js';
 import { GrpcTransport } from '../../../src/node/io/grpc/grpc-transport.js';
@@ -35,7 +36,7 @@ const HANDLER: PeerHandler = {
 function started(transport: GrpcTransport, name: string, handler = HANDLER): GrpcTransport {
   const hello: Hello = {
     ...{ clusterId: 'c', nodeId: name, name, boot: 1, nonce: '0' },
-    ...{ sequence: 0, wireMin: 1, wireMax: 1, format: 1 },
+    ...{ sequence: 0, wireMin: 1, wireMax: 1, format: METADATA_FORMAT },
   };
   transport.start(handler, () => hello);
   onTestFinished(() => transport.close());

@@ -5,7 +5,6 @@ import type { AdminCall } from '../../../src/core/messages.js';
 import type { ForwardResult } from '../../../src/node/reports/admin-forwarder.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 import { ChangingCluster } from '../../support/cluster/changing-cluster.js';
-import { olderNodes, VERSION_1 } from '../../support/cluster/older-node.js';
 
 const CALL: AdminCall = { method: 'Storage', request: new Uint8Array(0), order: false };
 
@@ -48,12 +47,6 @@ describe('an admin call for another node', () => {
     const response = await cluster.run(forward('n3'));
     expect(response).toMatchObject({ kind: 'failed', error: { code: 'KV_UNREACHABLE' } });
     expect(response.kind === 'failed' && response.error.message).toMatch(/^n3 is down \(/);
-  });
-
-  it('is not sent to a node that runs an older version', async () => {
-    cluster.observer = olderNodes(new Map([['n4', VERSION_1]]));
-    await join('n4');
-    expect(await cluster.run(forward('n4'))).toEqual({ kind: 'too-old', node: 'n4' });
   });
 
   it('is rejected at the concurrency limit', async () => {

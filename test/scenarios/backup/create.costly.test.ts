@@ -13,7 +13,6 @@ import {
   SPEC,
 } from '../../support/backup/backup-cluster.js';
 import { defined } from '../../support/defined.js';
-import { olderNodes } from '../../support/cluster/older-node.js';
 import { addNamespace } from '../../support/restore/backup-dir.js';
 import { A, B, SerialCluster, via, X, Y } from '../../support/serial/serial-cluster.js';
 
@@ -184,26 +183,6 @@ describe('a backup of three nodes', () => {
     ready.resolve();
     const { error, state } = await endOfBackup(cluster, 'n1');
     expect(error?.message ?? state).toContain(end);
-  });
-
-  it('waits for the last node to be upgraded', async () => {
-    cluster.kill('n3');
-    cluster.observer = olderNodes(new Map([['n3', { wireMin: 1, wireMax: 4, format: 5 }]]));
-    await cluster.start('n3');
-    await cluster.scheduler.advance(3_000);
-    await expect(backUp(cluster, 'n1')).rejects.toThrow(
-      'n3 runs an older version of kv that does not support backups',
-    );
-  });
-
-  it('uses neither a bucket nor a key while a node runs release 0.3.0', async () => {
-    cluster.kill('n3');
-    cluster.observer = olderNodes(new Map([['n3', { wireMin: 1, wireMax: 4, format: 7 }]]));
-    await cluster.start('n3');
-    await cluster.scheduler.advance(3_000);
-    await expect(backUp(cluster, 'n1', { ...SPEC, to: 's3://bucket' })).rejects.toThrow('n3 runs');
-    mount.keyId = '0123abcd';
-    await expect(backUp(cluster, 'n1')).rejects.toThrow('n3 runs');
   });
 
   it('needs metadata format 8 only for a schedule with a bucket, and stores no key or endpoint', async () => {

@@ -16,7 +16,6 @@ import {
   VALUE_BYTES,
   WEST,
 } from '../../support/cluster/linked-centres.js';
-import { olderNodes } from '../../support/cluster/older-node.js';
 
 const KEYS = keysOf(100);
 const RESENDS = 'kv_coordinator_forward_resends_total';
@@ -120,17 +119,6 @@ describe('a write to three replicas in another data centre', () => {
         `${third} write: ok via ${forwarder}`,
       ]),
     );
-  });
-
-  it('goes directly to an older node, which never forwards', async () => {
-    const cluster = await LinkedCentres.open(6, (made) => {
-      made.observer = olderNodes(new Map([['n5', { wireMin: 1, wireMax: 4, format: 7 }]]));
-    });
-    const copies = await cluster.copiesDuring(KEYS, () => cluster.writeAll(KEYS, { level: 'all' }));
-    expect(copies).toBeGreaterThan(2);
-    expect(copies).toBeLessThan(2.2);
-    expect(cluster.total('kv_forwarder_writes_total', ['n5'])).toBe(0);
-    expect(cluster.total('kv_forwarder_writes_total', ['n4', 'n6'])).toBe(KEYS.length);
   });
 
   it('is not sent again while it waits on a busy link', async () => {

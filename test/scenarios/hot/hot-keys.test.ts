@@ -5,7 +5,6 @@ import { tokenOf } from '../../../src/core/ring/token.js';
 import { createNamespace, NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
 import { toHex, utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
-import { olderNodes } from '../../support/cluster/older-node.js';
 
 function get(key: string, namespace = 'default'): ClientRequest {
   return { kind: 'get', namespace, key: utf8Encode(key), level: '', trace: false };
@@ -107,19 +106,16 @@ describe('the busiest keys', () => {
     expect(await rows(cluster, { sinceMs: 60_000 })).toEqual([['a', 30]]);
   });
 
-  it('name the nodes that are too old, unreachable or down', async () => {
-    const cluster = await BootedCluster.of(3, 1, (empty) => {
-      empty.observer = olderNodes(new Map([['n2', { wireMin: 1, wireMax: 4, format: 6 }]]));
-    });
+  it('name the nodes that are unreachable or down', async () => {
+    const cluster = await BootedCluster.of(3);
     const view = () => cluster.run(cluster.at('n1').node.admin.hot.view({}));
-    const old = { node: 'n2', cause: 'too-old' };
     cluster.isolate('n3');
     expect(await view()).toMatchObject({
-      nodes: 1,
-      uncounted: [old, { node: 'n3', cause: 'unreachable' }],
+      nodes: 2,
+      uncounted: [{ node: 'n3', cause: 'unreachable' }],
     });
     await cluster.until(() => cluster.sees('n1', 'n3') === 'down');
-    expect((await view()).uncounted).toEqual([old, { node: 'n3', cause: 'down' }]);
+    expect((await view()).uncounted).toEqual([{ node: 'n3', cause: 'down' }]);
   });
 });
 

@@ -2,7 +2,6 @@ import { expect, it } from 'vitest';
 import { NAMESPACE_MODES } from '../../../src/core/metadata/cluster-metadata.js';
 import { changeFromMessage, changeToMessage } from '../../../src/rpc/wire/namespace-message.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
-import { olderNodes } from '../../support/cluster/older-node.js';
 import { addNamespace, BackupDir, loggedCluster } from '../../support/restore/backup-dir.js';
 import { restore } from '../../support/restore/run-restore.js';
 
@@ -84,13 +83,4 @@ it('other namespaces stay uncompressed', async () => {
   await addNamespace(cluster, 'app', { compression: 'snappy' });
   await fill(cluster, 'default');
   expect(ratioOf(cluster)).toBe(1);
-});
-
-it('compression waits until every node is upgraded', async () => {
-  const mixed = await BootedCluster.of(2, 1, (one) => {
-    one.observer = olderNodes(new Map([['n2', { wireMin: 1, wireMax: 4, format: 7 }]]));
-  });
-  expect((await mixed.failure(alter(mixed, 'default', 'snappy'))).code).toBe('KV_PLAN_REFUSED');
-  await expect(addNamespace(mixed, 'app', { compression: 'snappy' })).rejects.toThrow('upgrade');
-  await mixed.run(alter(mixed, 'default', 'none'));
 });

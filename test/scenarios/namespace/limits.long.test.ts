@@ -9,7 +9,6 @@ import { changeFromMessage, changeToMessage } from '../../../src/rpc/wire/namesp
 import { clientAddressOf } from '../../../src/sim/sim-machine.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
-import { olderNodes } from '../../support/cluster/older-node.js';
 
 const METRIC = 'kv_limited_operations_total';
 const perSecond = (count: number) => ({ count, periodMs: 1000 });
@@ -128,14 +127,6 @@ it('a router passes a refusal to its caller at once', async () => {
 it('a limit of zero is refused', async () => {
   const zero = change({ ...ALTER, name: 'default', limit: perSecond(0) });
   expect((await cluster.failure(zero)).code).toBe('KV_USAGE');
-});
-
-it('a limit waits until every node supports it', async () => {
-  const mixed = await BootedCluster.of(2, 39, (one) => {
-    one.observer = olderNodes(new Map([['n2', { wireMin: 1, wireMax: 4, format: 6 }]]));
-  });
-  const limit = change({ ...ALTER, name: 'default', limit: HOURLY }, mixed);
-  expect((await mixed.failure(limit)).code).toBe('KV_PLAN_REFUSED');
 });
 
 it('a hot hash tag holds an eighth of the queue, and other keys pass', async () => {

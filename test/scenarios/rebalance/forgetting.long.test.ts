@@ -1,12 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
-import { WIRE_VERSION } from '../../../src/core/messages.js';
 import type { MetadataChange } from '../../../src/core/metadata/cluster-metadata.js';
 import type { TopologyChange } from '../../../src/core/rebalance/topology-views.js';
 import type { SerialOutcome } from '../../../src/sim/serial/check-serial.js';
 import { createNamespace, perform } from '../../../src/sim/serial/serial-calls.js';
 import { ChangingCluster, KEYS } from '../../support/cluster/changing-cluster.js';
-import { olderNodes, type Known } from '../../support/cluster/older-node.js';
 
 const LOST = ['n2', 'n3'];
 const NOW = { commit: true, checks: 'enabled' } as const;
@@ -75,10 +73,8 @@ async function writeInEachMode(key: string): Promise<() => Promise<void>> {
   };
 }
 
-async function boot(size = 5, versions = new Map<string, Known>()): Promise<void> {
-  cluster = await ChangingCluster.of(size, 1, (one) => {
-    one.observer = olderNodes(versions);
-  });
+async function boot(size = 5): Promise<void> {
+  cluster = await ChangingCluster.of(size);
   await createNamespace(cluster);
   const namespace = { name: 'carts', mode: 'siblings', defaultLevel: 'quorum' } as const;
   const defaults = { replication: undefined, defaultTtlMs: undefined };
@@ -219,19 +215,11 @@ describe('a further node that dies while a plan forgets', () => {
   });
 });
 
-describe('a cluster with a node of release 0.2.0', () => {
-  const UPGRADE = /^n5 runs an older version of kv/;
-
-  it('takes no write with fewer owners while that node could cancel the plan', async () => {
-    const versions = new Map<string, Known>();
-    await boot(5, versions);
+describe('a stored plan that reached write-both before it forgot its nodes', () => {
+  it('cannot be cancelled, and ends', async () => {
+    await boot();
     const key = keyOn('n2', 'n3');
-    cluster.kill('n5');
-    versions.set('n5', { wireMin: WIRE_VERSION.min, wireMax: WIRE_VERSION.max, format: 6 });
-    await cluster.start('n5');
     for (const node of LOST) await cluster.lose(node);
-    expect(await cluster.refusal('n1', { action: 'forget', node: 'n2' })).toMatch(UPGRADE);
-
     for (const { name, nodeId } of cluster.view('n1').metadata.members)
       if (LOST.includes(name))
         await cluster.run(
@@ -239,13 +227,7 @@ describe('a cluster with a node of release 0.2.0', () => {
         );
     await cluster.run(propose({ kind: 'begin-plan' }));
     await cluster.run(propose({ kind: 'step-plan', plan: planId(), to: 'write-both' }));
-    await cluster.scheduler.advance(10_000);
-    await expect(cluster.put('n1', key, 'new')).rejects.toMatchObject({ code: 'KV_UNAVAILABLE' });
     expect(await cluster.refusal('n1', about('cancel'))).toMatch(FINAL);
-
-    cluster.kill('n5');
-    versions.clear();
-    await cluster.start('n5');
     await cluster.planEnds();
     await cluster.put('n1', key, 'new');
   });

@@ -3,7 +3,6 @@ import type { StatusView } from '../../../src/core/views/status-views.js';
 import { loseStore } from '../../../src/sim/faults/data-loss.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { ChangingCluster, KEYS } from '../../support/cluster/changing-cluster.js';
-import { olderNodes } from '../../support/cluster/older-node.js';
 
 const AFTER_MS = 20_000;
 const MINUTE_MS = 60_000;
@@ -173,11 +172,8 @@ describe('healing', () => {
     expectNoPlan();
   });
 
-  it('cannot be turned on beside an older node, and turning it off writes nothing', async () => {
-    cluster = await ChangingCluster.of(3, 1, (one) => {
-      one.observer = olderNodes(new Map([['n3', { wireMin: 1, wireMax: 2, format: 7 }]]));
-    });
-    expect(await cluster.refusal('n1', { action: 'heal', afterMs: AFTER_MS })).toContain('older');
+  it('writes nothing when it is turned off again', async () => {
+    cluster = await ChangingCluster.of(3);
     await cluster.change('n1', { action: 'heal', afterMs: undefined });
     expect(cluster.view('n1').metadata.minFormat).toBeLessThan(8);
   });

@@ -1,9 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { WIRE_VERSION } from '../../../src/core/messages.js';
 import type { TopologyChange } from '../../../src/core/rebalance/topology-views.js';
 import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
 import { ChangingCluster, KEYS, MOVE_MS } from '../../support/cluster/changing-cluster.js';
-import { olderNodes } from '../../support/cluster/older-node.js';
 import { fill, heldBytes, limit, slotKeys, StreamCounter } from './streaming-cluster.js';
 
 const NOW = { commit: true } as const;
@@ -133,20 +131,6 @@ describe('a node that dies during a join', () => {
     await resume(id);
     expect(ended().slice(1)).toEqual(['done: n3 is removed, n4 is removed', 'done: new joins']);
     await expectInPlace();
-  });
-
-  it('is not removed while an older release runs', async () => {
-    const older = { wireMin: 1, wireMax: WIRE_VERSION.max, format: 6 };
-    cluster = await ChangingCluster.of(5, 1, (one) => {
-      one.observer = olderNodes(new Map([['n2', older]]));
-    });
-    const id = await beginJoin();
-    await cluster.lose('n3');
-    expect(await cluster.refusal('n1', { action: 'remove', node: 'n3' }, NOW)).toMatch(
-      'n2 runs an older version',
-    );
-    expect(cluster.view('n1').metadata).toMatchObject({ plan: { id } });
-    expect(cluster.view('n1').metadata.staged).toBeUndefined();
   });
 });
 

@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest';
 import { ChangingCluster, KEYS, MOVE_MS } from '../../support/cluster/changing-cluster.js';
-import { olderNodes, type Known } from '../../support/cluster/older-node.js';
 import { INTO_ZONES } from '../../support/rebalance/crashed-plans.js';
 import { PlannedRun } from '../../support/rebalance/planned-run.js';
 
@@ -116,14 +115,4 @@ it('racks are checked before anything changes', async () => {
   expect(await cluster.refusal('n1', into({ n3: 'a' }))).toContain('no node would change');
   expect(await cluster.refusal('n1', into({ n3: 'a b' }))).toContain('not a valid name');
   expect(await cluster.refusal('n1', into({ n9: 'b' }))).toContain('no node named n9');
-});
-
-it('a node of release 0.3.0 must be upgraded first', async () => {
-  const older: Known = { wireMin: 1, wireMax: 2, format: 7 };
-  const cluster = await clusterOf(3);
-  cluster.observer = olderNodes(new Map([['n4', older]]));
-  await cluster.join('n4');
-  expect(await cluster.refusal('n1', into({ n1: 'b' }), { dryRun: true })).toContain(
-    'n4 runs an older',
-  );
 });

@@ -14,7 +14,6 @@ import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { SHARD_FOLDER, TOMBSTONE_ENTRIES, WATERMARKS } from '../../../src/store/api/format.js';
 import { withLittleUpkeep, type NodeOperation } from '../../support/cluster/booted-cluster.js';
 import { ChangingCluster, KEYS } from '../../support/cluster/changing-cluster.js';
-import { olderNodes } from '../../support/cluster/older-node.js';
 
 const WINDOW_MS = 20_000;
 const TTL_MS = 1_000;
@@ -353,14 +352,10 @@ describe('an upgraded cluster', () => {
     await untilPurged('before');
   });
 
-  it('cannot finish while a node is down or older', async () => {
+  it('cannot finish while a node is down', async () => {
     await boot(3, DEFAULT_SETTINGS);
     await cluster.lose('n3');
     await expect(set({}, true)).rejects.toMatchObject(REFUSED);
-    cluster.observer = olderNodes(new Map([['n3', { wireMin: 1, wireMax: 1, format: 10 }]]));
-    await cluster.start('n3');
-    await cluster.until(() => cluster.sees('n1', 'n3') === 'up');
-    await expect(set({}, true)).rejects.toMatchObject({ code: 'KV_PLAN_REFUSED' });
   });
 });
 

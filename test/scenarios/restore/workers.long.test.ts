@@ -12,7 +12,6 @@ import { mergeLogs } from '../../../src/restore/merge-logs.js';
 import { TaskRunner } from '../../../src/restore/task-runner.js';
 import { assert } from '../../../src/stdx/assert.js';
 import type { ChangingCluster } from '../../support/cluster/changing-cluster.js';
-import { olderNodes } from '../../support/cluster/older-node.js';
 import { addNamespace, BackupDir, loggedCluster, READ } from '../../support/restore/backup-dir.js';
 import { startRestore, type RestoreRequest } from '../../support/restore/run-restore.js';
 
@@ -326,19 +325,6 @@ describe('a restore', () => {
     // Purging goes on once it is complete.
     const held = target.keysOn('n1').length;
     await target.until(() => target.keysOn('n1').length === held - 1, 120_000);
-  });
-
-  it('records nothing and refuses workers while a node runs release 0.2.0', async () => {
-    const workers = await Workers.of();
-    const { target } = workers;
-    await target.lose('n3');
-    target.observer = olderNodes(new Map([['n3', { wireMin: 1, wireMax: 3, format: 6 }]]));
-    await target.start('n3');
-    await target.scheduler.advance(5_000);
-    await expect(target.run(workers.start(1, 2))).rejects.toThrow('n3 runs an older version');
-    await target.run(workers.start(1, 1));
-    await workers.expectRestored();
-    expect(target.view('n1').metadata.minFormat).toBeLessThan(7);
   });
 
   it('is refused without retries, before it reads, by a cluster without a majority', async () => {

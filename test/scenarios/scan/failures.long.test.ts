@@ -1,7 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { expected } from '../../../src/core/errors.js';
 import { loseStore } from '../../../src/sim/faults/data-loss.js';
-import { olderNodes } from '../../support/cluster/older-node.js';
 import { keysOf, ScanCluster } from '../../support/scan/scan-cluster.js';
 
 const KEYS = keysOf(20);
@@ -132,10 +131,4 @@ describe('a scan never takes damage for absence', () => {
     await cluster.start('n2');
     expect(await cluster.keys('n2', { level: 'one' })).toEqual(KEYS);
   });
-});
-
-it('a scan names the nodes that must be upgraded first', async () => {
-  const older = new Map([['n3', { wireMin: 1, wireMax: 4, format: 5 }]]);
-  const cluster = await ScanCluster.of(3, 1, (one) => (one.observer = olderNodes(older)));
-  await expect(cluster.keys('n1')).rejects.toThrow(/^n3 runs an older version of kv/);
 });

@@ -2,7 +2,6 @@ import { describe, expect, it } from 'vitest';
 import { LeftCluster } from '../../../src/core/left-cluster.js';
 import { stageOf } from '../../../src/core/security/security-state.js';
 import { peerAddressOf } from '../../../src/sim/sim-machine.js';
-import { olderNodes } from '../../support/cluster/older-node.js';
 import { QuorumLoad } from '../../support/processes/quorum-load.js';
 import { TlsCluster } from './tls-cluster.js';
 
@@ -88,15 +87,6 @@ describe('a change of stage', () => {
     );
     held.close();
     await cluster.setStage('required');
-  });
-
-  it('asks for an upgrade while an older node is up', async () => {
-    const cluster = await prepared();
-    cluster.observer = olderNodes(new Map([['n4', { wireMin: 1, wireMax: 4, format: 5 }]]));
-    await joining(cluster, 'n4');
-    await cluster.until(() => cluster.isSettled(4));
-
-    await expect(cluster.setStage('optional')).rejects.toThrow('n4 runs an older version');
   });
 });
 

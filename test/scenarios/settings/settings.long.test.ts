@@ -5,7 +5,6 @@ import { DEFAULT_SETTINGS, settingOf } from '../../../src/core/settings.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { SHARD_FOLDER, WATERMARKS } from '../../../src/store/api/format.js';
 import { ChangingCluster } from '../../support/cluster/changing-cluster.js';
-import { olderNodes } from '../../support/cluster/older-node.js';
 
 type Values = Record<string, string>;
 
@@ -55,7 +54,7 @@ describe('a change of the settings', () => {
     expect(settingOf(settingsOn('n3'), 'latency-target')).toBe(10);
   });
 
-  it('keeps the way back open until it is made, and waits for older nodes', async () => {
+  it('keeps the way back open until it is made', async () => {
     await boot(3);
     const epoch = cluster.epoch('n1');
     expect((await set(SHORT, true)).noWayBack).toContain('0.5.0');
@@ -66,9 +65,6 @@ describe('a change of the settings', () => {
       .node.admin.settings.call({ values: SHORT, dryRun: false }, 5_000, by);
     expect((await cluster.failure(noticed)).code).toBe('KV_NO_WAY_BACK');
     expect(cluster.epoch('n1')).toBe(epoch);
-    cluster.observer = olderNodes(new Map([['n4', { wireMin: 1, wireMax: 1, format: 9 }]]));
-    await cluster.join('n4');
-    await expectRefused({ 'latency-target': '1s' }, 'KV_PLAN_REFUSED');
   });
 
   it('merges with a concurrent one, unless the two are unsafe together', async () => {

@@ -1,5 +1,7 @@
 import { expect, it } from 'vitest';
+import { peerAddressOf } from '../../../src/sim/sim-machine.js';
 import { ChangingCluster } from '../../support/cluster/changing-cluster.js';
+import { knownFormats } from '../../support/cluster/known-formats.js';
 
 it('a cluster of two releases is healthy, so an upgrade can wait for that between nodes', async () => {
   const cluster = await ChangingCluster.of(3);
@@ -11,4 +13,17 @@ it('a cluster of two releases is healthy, so an upgrade can wait for that betwee
   await cluster.join('n4');
   const status = await cluster.run(cluster.at('n1').node.admin.status());
   expect(status).toMatchObject({ health: 'HEALTHY', alerts: [{ code: 'KV_MIXED_RELEASES' }] });
+});
+
+it('a node before the previous release cannot join, although it knows the stored format', async () => {
+  const cluster = await ChangingCluster.of(3);
+  expect(cluster.view('n1').metadata.minFormat).toBeLessThan(10);
+  cluster.observer = knownFormats(new Map([['n4', 10]]));
+  const clusterId = cluster.at('n1').node.clusterId();
+  const join = { kind: 'join', clusterId, seeds: [peerAddressOf('n1')] } as const;
+  expect(await cluster.failure(cluster.start('n4', join))).toMatchObject({
+    code: 'KV_FORMAT_UNKNOWN',
+    message: expect.stringMatching(/^n4 runs a release before/) as unknown,
+  });
+  expect(cluster.members('n1')).toHaveLength(3);
 });

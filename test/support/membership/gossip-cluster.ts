@@ -1,9 +1,10 @@
 import { KvError } from '../../../src/core/errors.js';
 import { WIRE_VERSION, type ControlRequest, type Hello } from '../../../src/core/messages.js';
-import type {
-  ClusterMetadata,
-  Member,
-  MembershipState,
+import {
+  METADATA_FORMAT,
+  type ClusterMetadata,
+  type Member,
+  type MembershipState,
 } from '../../../src/core/metadata/cluster-metadata.js';
 import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
 import type { EventView } from '../../../src/core/views/event-views.js';
@@ -232,7 +233,7 @@ function helloOf(name: string, { boot, nonce }: { boot: number; nonce: string })
     sequence: 0,
     wireMin: WIRE_VERSION.min,
     wireMax: WIRE_VERSION.max,
-    format: 1,
+    format: METADATA_FORMAT,
   };
 }
 

@@ -9,25 +9,27 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { build } from 'esbuild';
+import type { connect } from '../../../src/client/grpc/connect.js';
 import { ROOT } from './staged-process.js';
 
 /**
  * Each earlier release, with its commit and the features that it was the first to have. The tests in
- * `test/releases/` and the upgrade drills use each feature from that release on.
+ * `test/releases/` use each feature from that release on.
  */
 const TABLE = [
   ['0.1.0', '4bfd967f37902cda3a6da8b381b5bf1edddea315', ['lww']],
   [
     '0.2.0',
     '8dc7338f538c596759b0b1816022283d04cb76da',
-    ['connect', 'serial', 'siblings', 'scans', 'backups', 'users'],
+    ['serial', 'siblings', 'scans', 'backups', 'users'],
   ],
   ['0.3.0', 'c6a111203e128a8a1be44b9d7087fd65a954e588', ['redis', 'limits']],
   ['0.4.0', '893c39c838315797468e554ce33f85b2c98e33c7', ['compression', 'encrypted buckets']],
   ['0.5.0', '57be68fa160b5649d12805a176f9824031a24244', ['feed']],
-  ['0.6.0', 'a9d57f5d9746a1e70c0528be543aca876c6ad1bf', ['settings', 'exact expiry']],
-  ['0.7.0', 'c4bb5cfe2ff8b350119ed2802e40a3f6a870078d', ['direct quorums']],
+  ['0.6.0', 'a9d57f5d9746a1e70c0528be543aca876c6ad1bf', ['settings']],
+  ['0.7.0', 'c4bb5cfe2ff8b350119ed2802e40a3f6a870078d', []],
   ['0.8.0', '161348fa2a2ce8cf06fe1f3d2af7ecf44e9457a7', []],
   ['0.9.0', 'f3c1becdf5a2d83d94d95a5b10f882aa7f93eccf', []],
 ] as const;
@@ -92,6 +94,15 @@ export async function earlierBuild(commit: string): Promise<string> {
     rmSync(fresh, { recursive: true, force: true });
   }
   return launcher;
+}
+
+/** Loads the library of the last release, which this build's nodes and all earlier ones serve. */
+export async function lastLibrary(): Promise<{ readonly connect: typeof connect }> {
+  const file = join(
+    await earlierBuild(RELEASES[LAST_RELEASE]),
+    '../../dist/client/grpc/connect.js',
+  );
+  return (await import(pathToFileURL(file).href)) as { readonly connect: typeof connect };
 }
 
 async function compile(commit: string, folder: string): Promise<void> {

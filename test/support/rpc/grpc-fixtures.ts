@@ -3,6 +3,7 @@ import type { ClientConnection } from '../../../src/client/transport.js';
 import type { ServedAdminCalls } from '../../../src/core/admin-calls.js';
 import { KvError } from '../../../src/core/errors.js';
 import type { DataReply, Hello, ReadRequest } from '../../../src/core/messages.js';
+import { METADATA_FORMAT } from '../../../src/core/metadata/cluster-metadata.js';
 import type { ClientRequest, ClientResult } from '../../../src/core/operations.js';
 import type { PeerAddress } from '../../../src/env/transport.js';
 import { PeerService } from '../../../src/generated/kv/peer/v1/peer.js';
@@ -61,7 +62,7 @@ export function firstHello(name: string): Hello {
     sequence: 0,
     wireMin: 1,
     wireMax: 1,
-    format: 1,
+    format: METADATA_FORMAT,
   };
 }
 

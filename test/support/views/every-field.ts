@@ -27,7 +27,7 @@ const liveness: PeerLivenessView = {
   phi: 1.6,
   roundTripMs: 0.4,
   clockOffsetMs: -12.5,
-  release: '0.1.0',
+  release: '1.0.0',
 };
 
 const unseen: PeerLivenessView = {
@@ -54,7 +54,7 @@ const report: NodeReport = {
   reads: { perSecond: 12.5, p50Ms: 0.7, p99Ms: 2.25 },
   writes: { perSecond: 3.5, p50Ms: undefined, p99Ms: undefined },
   sequence: 42,
-  release: '0.1.0',
+  release: '1.0.0',
   nodeVersion: '20.20.2',
   pid: 4711,
   rssBytes: 100_000_000,
@@ -320,7 +320,8 @@ export const DESCRIBE: DescribeView = {
   cluster: 'dev',
   nodeId: '0000000000000001',
   name: 'n1',
-  release: '0.1.0',
+  release: '1.0.0',
+  formats: { metadata: 11, metadataInUse: 11, data: 2 },
   epoch: 7,
   opened: true,
   replicationFactor: 3,

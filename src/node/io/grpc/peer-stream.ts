@@ -1,6 +1,7 @@
 import type { KvError, ErrorCode } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
 import type { ForwardTarget, Hello } from '../../../core/messages.js';
+import { refuseOlder } from '../../../core/releases.js';
 import type { Clock } from '../../../env/clock.js';
 import type { Counter } from '../../../env/metrics.js';
 import type { Random } from '../../../env/random.js';
@@ -273,6 +274,11 @@ export class PeerStream<Q, R, F> {
   }
 
   #handleRefusal(error: KvError, by: Hello | undefined): void {
+    // A peer that this node refuses as too old has no say, and its advice would be wrong.
+    if (by !== undefined && refuseOlder(by.name, by.format) !== undefined) {
+      this.#greet(by);
+      return;
+    }
     this.#link.fail(error);
     this.#env.refused(error, by);
   }

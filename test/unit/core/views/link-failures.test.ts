@@ -2,6 +2,7 @@ import { Metadata, status } from '@grpc/grpc-js';
 import { expect, it } from 'vitest';
 import type { KvError } from '../../../../src/core/errors.js';
 import type { Hello } from '../../../../src/core/messages.js';
+import { METADATA_FORMAT } from '../../../../src/core/metadata/cluster-metadata.js';
 import { HandshakeError, type TlsProblem } from '../../../../src/core/security/handshake-error.js';
 import { tlsRequired } from '../../../../src/core/security/tls-required.js';
 import { linkFailureOf, remedyText } from '../../../../src/core/views/link-failures.js';
@@ -16,7 +17,7 @@ type Failure = KvError | undefined;
 const address = { host: 'db2', port: 7401 };
 const own: Hello = {
   ...{ clusterId: 'c', nodeId: '1', name: 'n1', boot: 1, nonce: '0' },
-  ...{ sequence: 0, wireMin: 1, wireMax: 1, format: 1 },
+  ...{ sequence: 0, wireMin: 1, wireMax: 1, format: METADATA_FORMAT },
 };
 const hello = (other: Partial<Hello>): Failure =>
   validateHello({

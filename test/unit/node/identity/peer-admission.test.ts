@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { Hello } from '../../../../src/core/messages.js';
+import { METADATA_FORMAT } from '../../../../src/core/metadata/cluster-metadata.js';
 import { refuseRequest } from '../../../../src/core/metadata/peer-rights.js';
 import { validateHello, type HelloCheck } from '../../../../src/node/identity/hello-validation.js';
 import { PeerAdmission } from '../../../../src/node/identity/peer-admission.js';
@@ -21,7 +22,7 @@ const helloOf = (n: number, more: Partial<Hello> = {}): Hello => ({
   sequence: 100,
   wireMin: 1,
   wireMax: 1,
-  format: 1,
+  format: METADATA_FORMAT,
   ...more,
 });
 const seen: SeenStart = { boot: 5, nonce: helloOf(2).nonce, sequence: 100 };
@@ -48,14 +49,20 @@ describe('a hello', () => {
     expect(verdict({}, { own: helloOf(1, { wireMin: 2, wireMax: 4 }) })).toBe('KV_FORMAT_UNKNOWN');
   });
 
+  it('from a node before the previous release is rejected, whatever format is stored', () => {
+    expect(verdict({ format: 10 })).toBe('KV_FORMAT_UNKNOWN');
+    expect(verdict({ format: 10 }, { metadata: undefined })).toBe('KV_FORMAT_UNKNOWN');
+    expect(verdict({ format: 11 })).toBeUndefined();
+  });
+
   it('from another cluster is rejected', () => {
     expect(verdict({ clusterId: 'd'.repeat(16) })).toBe('KV_CLUSTER_MISMATCH');
   });
 
   it('from a node too old for the metadata is rejected', () => {
-    const newer = { ...metadata, minFormat: 2 };
+    const newer = { ...metadata, minFormat: METADATA_FORMAT + 1 };
     expect(verdict({}, { metadata: newer })).toBe('KV_FORMAT_UNKNOWN');
-    expect(verdict({ format: 2 }, { metadata: newer })).toBeUndefined();
+    expect(verdict({ format: METADATA_FORMAT + 1 }, { metadata: newer })).toBeUndefined();
   });
 
   it('from a removed node is rejected, even without a cluster id', () => {

@@ -24,7 +24,7 @@ const [snapshot = ''] = linesOf('snapshot.ndjson');
 const state = decodeSnapshot(utf8Encode(snapshot));
 
 describe('a node with wire version 1', () => {
-  it('sends a hello that this version accepts, and accepts ours', () => {
+  it('sends a hello that this version can read, and so refuse', () => {
     const [hex = ''] = linesOf('hello.hex');
     const { hello } = decodePeerFrame(Buffer.from(hex, 'hex'), controlCodec);
     if (hello === undefined) throw new Error('the first frame is a hello');
@@ -34,10 +34,8 @@ describe('a node with wire version 1', () => {
       ...{ ...hello, nodeId: '00000000000000a2', name: 'n2', format: METADATA_FORMAT },
       ...{ wireMin: WIRE_VERSION.min, wireMax: WIRE_VERSION.max },
     };
-    expect(validateHello({ own, remote: hello, metadata: state, seen: undefined })).toBeUndefined();
-    expect(validateHello({ own: hello, remote: own, metadata: state, seen: undefined })).toBe(
-      undefined,
-    );
+    const refusal = validateHello({ own, remote: hello, metadata: state, seen: undefined });
+    expect(refusal?.reason).toBe('older-release');
   });
 
   it('has a log that replays to the same state and re-encodes to the same bytes', () => {

@@ -2,14 +2,13 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { FeedCopy } from '../../../bench/faults/availability/feed-copy.js';
 import { EARLIER_RELEASES } from '../../../src/core/releases.js';
-import { featuresOf, RELEASES } from '../../support/processes/earlier-build.js';
+import { RELEASES } from '../../support/processes/earlier-build.js';
 import { WarmStage } from '../../support/processes/warm-stage.js';
 import { CURRENT_FORMATS, formats, RollingUpgrade } from './rolling-upgrade.js';
 
-/** Each release after the first, and the metadata and data formats of its nodes. */
-const FORMATS = EARLIER_RELEASES.slice(0, -1).map(
-  ({ release, metadata }) => [release, `${metadata}/2`] as const,
-);
+const [{ release, metadata }] = EARLIER_RELEASES;
+/** The metadata and data formats of the old nodes. */
+const format = `${metadata}/2`;
 
 let stage: WarmStage;
 let backups: string;
@@ -36,9 +35,8 @@ async function restart(name: string, commit?: string): Promise<void> {
   await upgrade.start(name, commit);
 }
 
-describe.each(FORMATS)('a rolling upgrade from release %s under load', (release, format) => {
+describe('a rolling upgrade from the last release under load', () => {
   const commit = RELEASES[release];
-  const hasFeed = featuresOf(release).includes('feed');
   const following = new AbortController();
   let copy: FeedCopy;
 
@@ -65,19 +63,11 @@ describe.each(FORMATS)('a rolling upgrade from release %s under load', (release,
     expect(await old('status', 'n1')).toContain('3 up');
   });
 
-  if (hasFeed)
-    it('turns a change feed on while both releases run', async () => {
-      await kv('namespace alter default --changes 1h', 'n1');
-      copy = new FeedCopy(upgrade.client, 'default', following);
-      await expect.poll(() => copy.changes, { timeout: 60_000 }).toBeGreaterThan(0);
-    });
-  else
-    it('turns no change feed on while an older node runs', async () => {
-      const line = `namespace alter default --changes 1h -e ${upgrade.at('n1')}`;
-      const end = await stage.command(line.split(' '));
-      expect(end.code).not.toBe(0);
-      expect(end.stderr).toMatch(/upgrade/);
-    });
+  it('turns a change feed on while both releases run', async () => {
+    await kv('namespace alter default --changes 1h', 'n1');
+    copy = new FeedCopy(upgrade.client, 'default', following);
+    await expect.poll(() => copy.changes, { timeout: 60_000 }).toBeGreaterThan(0);
+  });
 
   it.each(['n1', 'n2'])('lets %s drive a repair and a backup of both releases', async (driver) => {
     expect(await kv('repair -n default', driver)).toMatch(/ 0 failed; 0 partial/);
@@ -104,9 +94,8 @@ describe.each(FORMATS)('a rolling upgrade from release %s under load', (release,
     expect(code, stderr).toBe(0);
   });
 
-  if (hasFeed)
-    it('gives a consumer every change through all restarts', async () => {
-      expect(await copy.differences()).toEqual([]);
-      expect(following.signal.reason).toBeUndefined();
-    });
+  it('gives a consumer every change through all restarts', async () => {
+    expect(await copy.differences()).toEqual([]);
+    expect(following.signal.reason).toBeUndefined();
+  });
 });
