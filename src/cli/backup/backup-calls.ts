@@ -8,8 +8,8 @@ import {
   type BackupPartView,
 } from '../../core/backup/backup-views.js';
 import { expected, isErrorCode, KvError } from '../../core/errors.js';
-import { explainMissingMethod, waitsForUpgrade } from '../../core/features.js';
 import type { StatusView } from '../../core/views/status-views.js';
+import { assert } from '../../stdx/assert.js';
 import { queryEach, type QueriedNode } from '../each-node.js';
 import { detachedFrom, showing } from '../job/found-job.js';
 import { isOutage, NO_DISPLAY, pollJob, type JobDisplay, type JobWatch } from '../job/poll-job.js';
@@ -23,19 +23,12 @@ const TAKEOVER_MS = 90_000;
 /** Sends backup calls to one node. */
 type SendBackupCall = (call: BackupCall) => Promise<BackupResult>;
 
-function backupCallerOf(client: KvClient, { name, endpoint }: QueriedNode): SendBackupCall {
-  return async (call) => {
-    try {
-      return await client.askNode(endpoint, async (node, ms) => {
-        if (node.backup === undefined) throw waitsForUpgrade([name], 'backup');
-        return await node.backup(call, ms);
-      });
-    } catch (error) {
-      if (error instanceof KvError && error.reason === 'lacks-objects')
-        throw waitsForUpgrade([name], 'objects');
-      throw explainMissingMethod(error, name, 'backup');
-    }
-  };
+function backupCallerOf(client: KvClient, { endpoint }: QueriedNode): SendBackupCall {
+  return (call) =>
+    client.askNode(endpoint, (node, ms) => {
+      assert(node.backup !== undefined, "kv's own transports can back up");
+      return node.backup(call, ms);
+    });
 }
 
 /** Addresses the node that reported the status. @throws KvError */

@@ -1,11 +1,11 @@
 import type { RestoreChange } from '../../core/backup/restore-calls.js';
-import { progressIntervalMs, restoreCancelled } from '../../core/backup/restore-state.js';
+import { progressIntervalMs } from '../../core/backup/restore-state.js';
 import type { RestoreStep } from '../../core/backup/snapshot.js';
 import { expected } from '../../core/errors.js';
 import type { WorkerProgress } from '../../core/views/job-views.js';
 import { pause } from '../../env/pause.js';
 import { TimeLeft } from '../../stdx/time-left.js';
-import type { RestoreEnv } from './restore-writer.js';
+import { callRestore, type RestoreEnv } from './restore-writer.js';
 
 /** The part of a worker's progress that writing stands for. The check is the rest. */
 const WRITING_SHARE = 0.8;
@@ -63,16 +63,9 @@ export class RestoreReporter {
     }
   }
 
-  #report(check: RestoreChange): Promise<undefined> {
-    return this.#env.clients[0]!.askAny(async (node, ms) => {
-      const changed = await node.restore?.change({ progress: this.#progress(), ...check }, ms);
-      if (changed?.missing.length !== 0) return undefined;
-      // An older node responds alike for a cancelled restore and a complete one.
-      const { namespaces } = await node.namespaces(ms);
-      const target = namespaces.find(({ id }) => id === check.namespaceIds[0]);
-      if (target?.restore?.version === check.version) return undefined;
-      throw restoreCancelled();
-    });
+  async #report(check: RestoreChange): Promise<undefined> {
+    const change = { progress: this.#progress(), ...check };
+    await callRestore(this.#env.clients[0]!, (calls, ms) => calls.change(change, ms));
   }
 
   #progress(): WorkerProgress {

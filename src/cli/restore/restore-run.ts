@@ -1,5 +1,5 @@
 import type { KvClient } from '../../client/client.js';
-import type { RestoreChange, RestoreChanged } from '../../core/backup/restore-calls.js';
+import type { RestoreChange } from '../../core/backup/restore-calls.js';
 import {
   hasWriter,
   restoreCancelled,
@@ -303,22 +303,11 @@ export class RestoreRun {
 
   async #check(client: KvClient, change: RestoreChange): Promise<void> {
     try {
-      await this.#record(callRestore(client, (calls, ms) => calls.change(change, ms)));
+      await callRestore(client, (calls, ms) => calls.change(change, ms));
     } catch (error) {
       // A dry run only reads, so it does without the admin role.
       const isForbidden = error instanceof KvError && error.code === 'KV_FORBIDDEN';
       if (!isForbidden || !this.#options.dryRun) throw error;
-    }
-  }
-
-  /** Returns undefined if a node is too old to record a restore, and there are no other workers. */
-  async #record(call: Promise<RestoreChanged>): Promise<RestoreChanged | undefined> {
-    try {
-      return await call;
-    } catch (error) {
-      const isOlder = error instanceof KvError && error.code === 'KV_PLAN_REFUSED';
-      if (isOlder && this.#options.source.share.workers === 1) return undefined;
-      throw error;
     }
   }
 
@@ -358,13 +347,13 @@ export class RestoreRun {
       epoch: 0,
       ...this.#changeOf('begin', targets, state.kind === 'new' ? fresh : state.version),
     };
-    const begun = await this.#record(writer.call((calls, ms) => calls.change(begin, ms)));
-    const epoch = begun?.epoch;
-    await this.#hold(cluster, epoch ?? 0);
-    const version = versionOfRestore(begun ?? begin);
+    const begun = await writer.call((calls, ms) => calls.change(begin, ms));
+    const { epoch } = begun;
+    await this.#hold(cluster, epoch);
+    const version = versionOfRestore(begun);
     this.#reporter.sizeBytes = ownBytes(snapshot);
     this.#reporter.update('writing', 0, 0);
-    if (epoch !== undefined && targets.length > 0)
+    if (targets.length > 0)
       this.#reporter.start({ epoch, ...this.#changeOf('check', targets, version) });
     const { clusterId } = cluster.described;
     const runId = formatVersion(fresh);
@@ -383,10 +372,8 @@ export class RestoreRun {
     });
 
     this.#reporter.stop();
-    const finish = { epoch: epoch ?? 0, ...this.#changeOf('finish', targets, version) };
-    const { missing } = begun
-      ? await writer.call((calls, ms) => calls.change(finish, ms))
-      : { missing: [] };
+    const finish = { epoch, ...this.#changeOf('finish', targets, version) };
+    const { missing } = await writer.call((calls, ms) => calls.change(finish, ms));
     if (missing.length === 0) {
       await writer.call((calls, ms) => calls.mark({ step: 'finish', ...mark }, ms));
       source.complete();
@@ -394,7 +381,7 @@ export class RestoreRun {
     return { missing, ...written };
   }
 
-  /** Versions must not go back in time. With an older node, this machine's clock decides expiry. */
+  /** Versions must not go back in time. */
   #checkClocks(clusterMs: number): void {
     const clocks = [
       ['this machine', this.#env.clock.wallMs()],

@@ -15,8 +15,8 @@ export interface WritePlan {
   /** The target of each namespace of the snapshot. */
   readonly targets: readonly NamespaceView[];
   readonly version: Version;
-  /** Undefined if a node is too old to record the restore. */
-  readonly epoch: number | undefined;
+  /** The epoch at which the cluster recorded the restore. */
+  readonly epoch: number;
   readonly isResumed: boolean;
   /** A complete restore is written again only if the cluster has lost a key. */
   readonly isComplete: boolean;

@@ -9,7 +9,7 @@ export interface LoadProgress {
   /** The share and the estimate are those of the step. */
   readonly share: number;
   readonly leftMs?: number | undefined;
-  /** The name of the new cluster, and the id that this node proposes. Absent in release 0.6.0. */
+  /** The name of the new cluster, and the id that this node proposes. */
   readonly cluster?: string | undefined;
   readonly clusterId?: string | undefined;
 }

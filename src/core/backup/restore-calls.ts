@@ -24,7 +24,7 @@ export interface RestoreChange extends Omit<NamespaceRestore, 'missing'> {
   readonly worker: number;
   /** An epoch that the node must know before it decides. */
   readonly epoch: number;
-  /** A `check` that reports progress fails if the restore was cancelled. Older nodes ignore it. */
+  /** A `check` that reports progress fails if the restore was cancelled. */
   readonly progress?: WorkerProgress | undefined;
 }
 
@@ -58,7 +58,6 @@ export interface LoadBatch {
 export interface RestoreCalls {
   /** Returns a fresh timestamp from the node's clock. */
   mark(mark: RestoreMark, timeoutMs: number): Promise<Stamp>;
-  /** @throws KvError KV_PLAN_REFUSED if a node is too old to record a restore */
   change(change: RestoreChange, timeoutMs: number, by?: Requester): Promise<RestoreChanged>;
   load(batch: LoadBatch, timeoutMs: number): Promise<void>;
 }

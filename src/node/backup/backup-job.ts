@@ -373,7 +373,8 @@ export class BackupJob {
   #nextStep(one: Participant): PartRequest {
     const { id } = this;
     if (this.#storesAlone && one.node.nodeId !== this.#env.ownId) return { id, step: 'poll' };
-    if (one.needsOutline) return { id, step: 'store', outline: this.#outlineFor(one) };
+    if (one.reply.state?.stage === 'prepared')
+      return { id, step: 'store', outline: this.#outlineFor(one) };
     const isTurn =
       one.node.nodeId !== this.#env.ownId ||
       [...this.#participants.values()].every(
@@ -443,14 +444,6 @@ export class BackupJob {
 
   /** Returns why the backup cannot be completed without these nodes, if it cannot. */
   #problemWithout(absent: readonly AbsentNode[]): KvError | undefined {
-    const ids = new Set(absent.map(({ nodeId }) => nodeId));
-    const others = [...this.#participants.values()].filter(({ node }) => !ids.has(node.nodeId));
-    const older = this.#summary && others.find(({ isOlder }) => isOlder);
-    if (older !== undefined)
-      return new KvError(
-        'KV_UNAVAILABLE',
-        `${absent.at(-1)?.reason ?? ''}, and ${older.node.name} runs an older version of kv that cannot go on without it`,
-      );
     const metadata = this.#summary?.metadata;
     if (metadata !== undefined) this.#view ??= clusterViewOf(metadata);
     assert(this.#view !== undefined, 'a backup has a view or a summary');

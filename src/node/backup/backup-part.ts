@@ -50,8 +50,7 @@ export interface PartEnv extends ContextParts<'ownId' | 'log'>, PacerEnv {
 interface PartSpec {
   readonly id: string;
   readonly spec: BackupSpec;
-  /** Undefined if the driver runs release 0.2.0, which could not use a part after a restart. */
-  readonly driverTerm: DriverTerm | undefined;
+  readonly driverTerm: DriverTerm;
 }
 
 /**
@@ -66,7 +65,7 @@ export class BackupPart {
   readonly #env: PartEnv;
   readonly #destinations: readonly Destination[];
   readonly #stopped = new AbortController();
-  #driverTerm: DriverTerm | undefined;
+  #driverTerm: DriverTerm;
   #progress = { ...NOTHING_YET };
   /** The progress before the first copy, which distinguishes this backup's copies from older ones. */
   #beforeCopies: PartReply | undefined;
@@ -109,7 +108,7 @@ export class BackupPart {
     return this.#stage;
   }
 
-  get driverTerm(): DriverTerm | undefined {
+  get driverTerm(): DriverTerm {
     return this.#driverTerm;
   }
 
@@ -120,7 +119,7 @@ export class BackupPart {
   /** @throws the error of an earlier step */
   reply(isDriven: boolean): PartReply {
     if (this.#failure !== undefined) throw this.#failure;
-    const state = this.#driverTerm && {
+    const state = {
       stage: this.#stage,
       lead: this.#driverTerm,
       isLed: isDriven,
@@ -175,7 +174,7 @@ export class BackupPart {
       await this.#previous;
       for (const { place, transfer } of this.#destinations)
         await this.#env.files.store(place, manifest, transfer);
-      if (this.#driverTerm !== undefined) await this.#hold?.persist();
+      await this.#hold?.persist();
       this.#manifest = manifest;
       await this.#save();
       this.#stage = 'storing';
@@ -202,7 +201,7 @@ export class BackupPart {
     });
   }
 
-  commit(absent: readonly AbsentNode[] = []): Promise<void> {
+  commit(absent: readonly AbsentNode[]): Promise<void> {
     return this.#queueStep(async () => {
       if (!this.#progress.isStored) throw badUsage('the backup is not stored');
       const known = new Set(this.#absent?.map(({ nodeId }) => nodeId));
@@ -230,8 +229,7 @@ export class BackupPart {
         const scope = {
           namespaces: this.spec.namespaces,
           // All nodes see the same bucket, and would each delete every object.
-          departed:
-            isBucket(place.dir) && this.#driverTerm?.driver !== place.nodeId ? [] : departed,
+          departed: isBucket(place.dir) && this.#driverTerm.driver !== place.nodeId ? [] : departed,
           keptFromMs: keptFromMs[at] ?? 0,
           metadata: metadata.current()?.metadata,
           isOwn: ownBackups(this.#env.metadataLog()),
@@ -266,8 +264,7 @@ export class BackupPart {
     this.#stopped.abort(this.#failure);
     // Clear the record and release the hold without waiting for the running step. If that step
     // hangs on a dead mount, the held segments would fill the data disk.
-    const cleared =
-      hasFiles && this.#driverTerm !== undefined ? records.write(undefined) : undefined;
+    const cleared = hasFiles ? records.write(undefined) : undefined;
     const begun = Promise.all([this.#warnIfFailed(cleared), this.#release()]);
     this.#steps = this.#steps.then(async () => {
       await begun;
@@ -286,7 +283,7 @@ export class BackupPart {
     this.#checkNamespaces(summary);
     const { segments, metadata: own } = this.#sealed;
     const { members } = own?.epoch === summary.metadata.epoch ? own : summary.metadata;
-    // Compression may have begun after the driver's snapshot. Older releases must refuse the part.
+    // Compression may have begun after the driver's snapshot. The part must state its format.
     const minFormat = Math.max(summary.metadata.minFormat, own?.minFormat ?? 0);
     const metadata = { ...summary.metadata, members, minFormat };
     return { summary: { ...summary, metadata }, nodeId: this.#env.ownId, segments };
@@ -342,9 +339,7 @@ export class BackupPart {
 
   async #save(): Promise<void> {
     const { id, spec } = this;
-    const driverTerm = this.#driverTerm;
     this.#stopped.signal.throwIfAborted();
-    if (driverTerm === undefined) return;
     const progress = this.#progress.isStored
       ? this.#progress
       : (this.#beforeCopies ?? this.#progress);
@@ -352,7 +347,7 @@ export class BackupPart {
     await this.#env.records.write({
       id,
       order: spec,
-      lead: driverTerm,
+      lead: this.#driverTerm,
       progress,
       isCounted,
       absent: this.#absent,

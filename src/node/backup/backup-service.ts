@@ -1,8 +1,8 @@
-import { checkBackupSpec, usesBucket, type BackupSpec } from '../../core/backup/backup-spec.js';
+import { checkBackupSpec, type BackupSpec } from '../../core/backup/backup-spec.js';
 import type { BackupResult, BackupCall, BackupJobView } from '../../core/backup/backup-views.js';
 import { checkSchedule, type BackupSchedule } from '../../core/backup/schedule.js';
 import { KvError } from '../../core/errors.js';
-import { explainMissingMethod, waitsForUpgrade } from '../../core/features.js';
+import { waitsForUpgrade } from '../../core/features.js';
 import { canonicalJson } from '../../core/metadata/canonical-json.js';
 import type { Member } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
@@ -13,7 +13,6 @@ import { TaskGroup } from '../../env/task-group.js';
 import { withinOrFail } from '../../env/within.js';
 import { assert } from '../../stdx/assert.js';
 import { joinedView } from '../joined-view.js';
-import { refuseUnreadable } from '../metadata/older-members.js';
 import type { AdminForwarder } from '../reports/admin-forwarder.js';
 import type { NodeContext } from '../services.js';
 import { BackupJob, type JobEnv, type JobSpec } from './backup-job.js';
@@ -181,14 +180,11 @@ export class BackupService {
   }
 
   /**
-   * Adds this node's current encryption key to an order, and checks that the live members support
-   * it. A schedule stores no key, so each run uses the one that is current then.
+   * Adds this node's current encryption key to an order. A schedule stores no key, so each run uses
+   * the one that is current then.
    */
-  async #resolve(order: BackupSpec): Promise<BackupSpec> {
-    const spec = await this.#within(STEP_MS, this.#env.files.resolve(order));
-    const isPlain = spec.keyId === undefined && !usesBucket(spec);
-    await refuseUnreadable(this.#env, this.#view().metadata, isPlain ? 'backup' : 'objects');
-    return spec;
+  #resolve(order: BackupSpec): Promise<BackupSpec> {
+    return this.#within(STEP_MS, this.#env.files.resolve(order));
   }
 
   async #begin(id: string, order: BackupSpec, isScheduled: boolean): Promise<BackupJob> {
@@ -272,8 +268,8 @@ export class BackupService {
       call,
       request.step === 'poll' ? POLL_MS : STEP_MS,
     );
-    if (reply.kind === 'too-old') throw waitsForUpgrade([name], 'backup');
-    if (reply.kind === 'failed') throw explainMissingMethod(reply.error, name, 'backup');
+    if (reply.kind === 'too-old') throw waitsForUpgrade([name]);
+    if (reply.kind === 'failed') throw reply.error;
     return decodePartReply(reply.response);
   }
 

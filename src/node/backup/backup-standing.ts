@@ -75,14 +75,14 @@ export async function standingOf(
   const others = parts.filter(({ nodeId }) => nodeId !== ownId);
   const replies = await pollParts(id, others, env);
   const states = replies.flatMap(({ reply }) => reply?.state ?? []);
-  const term = Math.max(driverTerm?.term ?? 0, ...states.map((state) => state.lead.term));
+  const term = Math.max(driverTerm.term, ...states.map((state) => state.lead.term));
   if (replies.length === 0) return { kind: parts.length === 1 ? 'orphaned' : 'unknown', term };
   const isLeftOut = states.some(({ absent }) => absent.some(({ nodeId }) => nodeId === ownId));
   if (isLeftOut) return { kind: 'left-out', term };
   if (replies.every(({ reply }) => reply === undefined)) return { kind: 'lost', term };
   if (states.some((state) => state.isLed && state.lead.driver !== ownId))
     return { kind: 'driven', term };
-  if (driverTerm?.driver === ownId) return { kind: 'orphaned', term };
+  if (driverTerm.driver === ownId) return { kind: 'orphaned', term };
   const rankOf = (node: NodeId): number => parts.findIndex(({ nodeId }) => nodeId === node);
   const isNext = replies.every(
     ({ nodeId, reply }) => reply?.state?.stage !== 'storing' || rankOf(nodeId) > rankOf(ownId),

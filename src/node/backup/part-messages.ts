@@ -19,10 +19,7 @@ import {
 import type { Retention } from '../../env/backup-files.js';
 import { utf8Encode } from '../../stdx/bytes.js';
 
-/**
- * Steps travel between nodes as admin calls with this method name. An older node refuses an unknown
- * method, whereas an unknown kind of request would make it drop the connection.
- */
+/** Steps travel between nodes as admin calls with this method name. */
 export const PART_METHOD = 'BackupPart';
 
 /** The node that drives a backup. Each takeover raises the term, and a part follows the highest. */
@@ -36,10 +33,7 @@ export function isLaterTerm(a: DriverTerm, b: DriverTerm): boolean {
   return a.term === b.term ? a.driver < b.driver : a.term > b.term;
 }
 
-/**
- * One step of a node's part in a backup. Release 0.2.0 sends no `lead`, and ignores it. A `poll`
- * without it only asks for the state.
- */
+/** One step of a node's part in a backup. A `poll` without a `lead` only asks for the state. */
 export type PartRequest = { readonly id: string; readonly lead?: DriverTerm | undefined } & (
   | { readonly step: 'prepare'; readonly driver: NodeId; readonly order: BackupSpec }
   | { readonly step: 'seal'; readonly placementEpoch: number }
@@ -47,7 +41,7 @@ export type PartRequest = { readonly id: string; readonly lead?: DriverTerm | un
   | { readonly step: 'store'; readonly outline: string }
   | { readonly step: 'poll' | 'abort' }
   /** `absent` includes the nodes that were left out after the outline was sent. */
-  | { readonly step: 'commit'; readonly absent?: readonly AbsentNode[] | undefined }
+  | { readonly step: 'commit'; readonly absent: readonly AbsentNode[] }
   /** `keptFromMs` is the highest that any node replied, for each directory of the order. */
   | {
       readonly step: 'prune';
@@ -64,12 +58,9 @@ export interface PartReply extends PartProgress {
   readonly segments: number;
   readonly bytes: number;
   readonly isStored: boolean;
-  /**
-   * Set by pruning: for each directory, the time before which backups have expired. Older nodes
-   * omit it..
-   */
+  /** Set by pruning: for each directory, the time before which backups have expired. */
   readonly keptFromMs?: readonly number[] | undefined;
-  /** Absent from release 0.2.0, whose parts survive no restart and cannot leave a node out later. */
+  /** Absent if the node has no part. */
   readonly state?: PartState | undefined;
 }
 
@@ -134,7 +125,7 @@ function readStep(reader: JsonReader, id: string): PartRequest {
       return { id, step, ...reader.pick({ retention, keptFromMs: orUndefined(counts) }) };
     }
     case 'commit':
-      return { id, step, absent: reader.field('absent').optional(readAbsentNodes) };
+      return { id, step, absent: readAbsentNodes(reader.field('absent')) };
     case 'poll':
     case 'abort':
       return { id, step };

@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { SegmentHold } from '../../env/storage.js';
 import type { TaskGroup } from '../../env/task-group.js';
@@ -97,24 +97,24 @@ export class PartServer {
     if (request.step === 'abort') {
       // Once a part is committed, only the driver that committed it may abort it, because an
       // earlier driver may already have reported the backup as complete.
-      if (part.stage !== 'committed' || this.#commitTerm === part.driverTerm?.term)
-        await this.#wait(part, part.abort('the backup was aborted'));
+      if (part.stage !== 'committed' || this.#commitTerm === part.driverTerm.term)
+        await this.#wait(part.abort('the backup was aborted'));
       return NOTHING_YET;
     }
     if (request.step === 'seal') await part.seal(request.placementEpoch);
     if (request.step === 'store') part.store(request.outline);
     if (request.step === 'commit' && part.stage !== 'committed')
-      this.#commitTerm = part.driverTerm?.term;
-    if (request.step === 'commit') await this.#wait(part, part.commit(request.absent));
+      this.#commitTerm = part.driverTerm.term;
+    if (request.step === 'commit') await this.#wait(part.commit(request.absent));
     if (request.step === 'prune')
-      await this.#wait(part, part.prune(request.retention, request.keptFromMs));
+      await this.#wait(part.prune(request.retention, request.keptFromMs));
     return part.reply(this.#isDriven());
   }
 
   async stop(): Promise<void> {
     const part = this.#part;
     if (part === undefined) return;
-    const canResume = part.driverTerm !== undefined && part.stage !== 'prepared';
+    const canResume = part.stage !== 'prepared';
     await (canResume || part.isOver ? part.suspend() : part.abort('the node is stopping'));
   }
 
@@ -131,7 +131,7 @@ export class PartServer {
       throw new KvError('KV_UNAVAILABLE', `the node ${what}`);
     }
     if (request.step === 'prune')
-      await this.#wait(part, part.prune(request.retention, request.keptFromMs));
+      await this.#wait(part.prune(request.retention, request.keptFromMs));
     return part.reply(false);
   }
 
@@ -141,6 +141,7 @@ export class PartServer {
     order,
     lead,
   }: Extract<PartRequest, { step: 'prepare' }>): Promise<PartReply> {
+    if (lead === undefined) throw badUsage('a backup needs a driver');
     const reason = this.#env.unfit();
     if (reason !== undefined) return { ...NOTHING_YET, unfit: reason };
     const previous = this.#part;
@@ -162,18 +163,13 @@ export class PartServer {
 
   async #isGivenUp(part: BackupPart, nextDriver: NodeId): Promise<boolean> {
     // A node drives one backup at a time, so a new one means that it has given up the last.
-    if (part.driverTerm === undefined || part.stage === 'prepared')
-      return this.#driver === nextDriver || this.#isDriverDown();
+    if (part.stage === 'prepared') return this.#driver === nextDriver || this.#isDriverDown();
     return isEnded(await standingOf(part, this.#env));
   }
 
   /** Returns whether the sender of a step is the part's driver, which it may have just become. */
   async #follows(part: BackupPart, driverTerm: DriverTerm | undefined): Promise<boolean> {
     const known = part.driverTerm;
-    if (known === undefined) {
-      this.#recordStep(this.#driver);
-      return true;
-    }
     if (driverTerm === undefined || isLaterTerm(known, driverTerm)) return false;
     this.#recordStep(driverTerm.driver);
     if (isLaterTerm(driverTerm, known)) await part.follow(driverTerm);
@@ -199,12 +195,9 @@ export class PartServer {
     return this.#hasReceivedStep && this.#silenceMs() < LEASE_MS && !this.#isDriverDown();
   }
 
-  /**
-   * Waits for a step, but at most `REPLY_MS`, after which the driver polls. A driver of release
-   * 0.2.0 takes any reply as the end of the step, so its steps are awaited in full.
-   */
-  async #wait(part: BackupPart, step: Promise<void>): Promise<void> {
-    await (part.driverTerm === undefined ? step : within(this.#env.clock, REPLY_MS, step));
+  /** Waits for a step, but at most `REPLY_MS`, after which the driver polls. */
+  async #wait(step: Promise<void>): Promise<void> {
+    await within(this.#env.clock, REPLY_MS, step);
   }
 
   /** Gives up a part that has no driver, or takes its backup over. */
@@ -222,9 +215,8 @@ export class PartServer {
 
   async #findDriver(part: BackupPart): Promise<void> {
     const { ownId, isDriving, takeOver, tasks } = this.#env;
-    if (part.driverTerm === undefined || part.summary === undefined) {
-      const isLoading = part.driverTerm !== undefined && part.stage === 'loading';
-      if (this.#silenceMs() > (isLoading ? LOADING_MS : LEASE_MS))
+    if (part.summary === undefined) {
+      if (this.#silenceMs() > (part.stage === 'loading' ? LOADING_MS : LEASE_MS))
         void part.abort('the node that drives the backup fell silent');
       return;
     }

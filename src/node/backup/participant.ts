@@ -18,8 +18,6 @@ export class Participant {
   #furthest: PartReply | undefined;
   /** When the node first failed to reply; undefined while it replies. */
   silentSinceMs: number | undefined;
-  /** The steps that the node has confirmed. Release 0.2.0 does not report its stage. */
-  readonly #confirmed = new Set<PartRequest['step']>();
   readonly #env: ParticipantEnv;
   #advancedMs: number;
 
@@ -39,25 +37,10 @@ export class Participant {
     return nodeId !== this.#env.ownId && this.#env.liveness.stateOf(nodeId) === 'down';
   }
 
-  /** Whether the node runs release 0.2.0. */
-  get isOlder(): boolean {
-    return this.#confirmed.size > 0 && this.reply.state === undefined;
-  }
-
-  /**
-   * Whether the node still needs the `store` step. Release 0.2.0 reports no stage, so for such a
-   * node the steps that it has confirmed to this driver decide.
-   */
-  get needsOutline(): boolean {
-    if (this.reply.state !== undefined) return this.reply.state.stage === 'prepared';
-    return this.#confirmed.has('seal') && !this.#confirmed.has('store');
-  }
-
   /** Whether the node has committed a manifest that leaves out all these nodes. */
   isCommitted(absent: readonly AbsentNode[]): boolean {
     const { state } = this.reply;
-    if (state === undefined) return this.#confirmed.has('commit');
-    return state.stage === 'committed' && state.absent.length >= absent.length;
+    return state?.stage === 'committed' && state.absent.length >= absent.length;
   }
 
   /** Sends a step, and returns whether the node replied. @throws KvError, which names the node */
@@ -72,12 +55,11 @@ export class Participant {
       this.silentSinceMs ??= nowMs;
       return false;
     }
-    if (this.silentSinceMs !== undefined || progressOf(reply) !== progressOf(before))
+    if (this.silentSinceMs !== undefined || reply.state?.ticks !== before.state?.ticks)
       this.#advancedMs = nowMs;
     this.silentSinceMs = undefined;
     this.#furthest = this.shown;
     this.reply = reply;
-    this.#confirmed.add(request.step);
     if (reply.isStored && reply.state?.isWorking !== true) this.#advancedMs = nowMs;
     return true;
   }
@@ -98,8 +80,4 @@ export class Participant {
     if (!isAboutNode || cause.message.startsWith(`${name} `)) throw cause;
     throw new KvError(cause.code, `${name}: ${cause.message}`, { cause });
   };
-}
-
-function progressOf({ linkedBytes, copiedBytes, reusedBytes, state }: PartReply): number {
-  return state?.ticks ?? linkedBytes + copiedBytes + reusedBytes;
 }

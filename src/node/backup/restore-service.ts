@@ -48,7 +48,6 @@ import { transientBytes } from '../../stdx/transient-bytes.js';
 import { countOf } from '../../stdx/wording.js';
 import type { Coordinator } from '../coordinator/coordinator.js';
 import { notJoined } from '../joined-view.js';
-import { refuseUnreadable, type OtherMembers } from '../metadata/older-members.js';
 import type { ContextParts } from '../services.js';
 import { decideRestore, restoredNamespace } from './restore-changes.js';
 import { RestoreWorkers } from './restore-workers.js';
@@ -57,7 +56,6 @@ import { writeRestored, type RestoredRecord, type RestoredRunsParts } from './re
 interface RestoreParts
   extends
     ContextParts<'meter' | 'metrics' | 'metadata' | 'liveness' | 'readiness' | 'events'>,
-    OtherMembers,
     RestoredRunsParts {
   readonly coordinator: Pick<Coordinator, 'context' | 'admitRestored' | 'restore'>;
   readonly hlc: HlcService;
@@ -82,8 +80,6 @@ export class RestoreService implements RestoreCalls {
   readonly workers: RestoreWorkers;
   readonly #parts: RestoreParts;
   readonly #loaded: Counter;
-  /** By namespace, the version of the last recorded restore that sent a batch here. */
-  readonly #recorded = new Map<number, string>();
 
   constructor(parts: RestoreParts) {
     this.#parts = parts;
@@ -128,7 +124,6 @@ export class RestoreService implements RestoreCalls {
     let state = this.#metadata();
     if (step === 'check') decide(state);
     this.workers.note(change);
-    await refuseUnreadable(this.#parts, state, 'restoreShares');
     if (step === 'check') this.#checkVoters(state);
     else state = (await metadata.change((view) => decide(view.metadata), remainingMs, by)).metadata;
     const restore = state.namespaces.find(({ id }) => id === namespaceIds[0])?.restore;
@@ -147,8 +142,9 @@ export class RestoreService implements RestoreCalls {
     checkRecords(records);
     // A namespace's id is the epoch that created it.
     await this.#catchUp(Math.max(namespaceId, batch.epoch ?? 0), remainingMs);
-    await this.#refuseCancelled(batch, remainingMs);
     const namespace = restoredNamespace(this.#metadata(), namespaceId);
+    if (batch.epoch !== undefined && namespace.restore?.version !== formatVersion(version))
+      throw restoreCancelled();
     if (unfinishedRestore(namespace)?.version !== formatVersion(version))
       this.#checkAge(version, [namespace]);
     const startMs = clock.monotonicMs();
@@ -162,27 +158,6 @@ export class RestoreService implements RestoreCalls {
     // The rest of a longer time is the wait for other replicas.
     meter.worked('restore', Math.max(startMs, clock.monotonicMs() - BUDGET.debtMs));
     this.#loaded.inc(records.length);
-  }
-
-  /**
-   * Refuses a batch whose restore has lost its record. Commands before 0.6.0 do not say whether
-   * they made one, so the node goes by their earlier batches.
-   */
-  async #refuseCancelled(batch: LoadBatch, remainingMs: number): Promise<void> {
-    const { namespaceId, epoch } = batch;
-    const version = formatVersion(batch.version);
-    const isRecorded = (): boolean =>
-      restoredNamespace(this.#metadata(), namespaceId).restore?.version === version;
-    if (isRecorded()) {
-      if (this.#recorded.size > LIMITS.namespaces) this.#recorded.clear();
-      this.#recorded.set(namespaceId, version);
-      return;
-    }
-    if (epoch !== undefined) throw restoreCancelled();
-    if (this.#recorded.get(namespaceId) !== version) return;
-    // The restore may have begun again through another node.
-    await this.#parts.metadata.syncWithVoters(remainingMs);
-    if (!isRecorded()) throw restoreCancelled();
   }
 
   async #catchUp(epoch: number, remainingMs: number): Promise<void> {

@@ -1,5 +1,4 @@
 import { expected, KvError } from '../../core/errors.js';
-import { RUNS_SINCE } from '../../core/messages.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { SentCopy } from '../../core/repair/repair-messages.js';
 import { tokenOfData } from '../../core/version/data-key.js';
@@ -17,7 +16,7 @@ import type { ReplicaPlan } from '../routing/replica-plan.js';
 import { findRoute, newerPlacement, type Route } from '../routing/route.js';
 import type { ContextParts, HintSink } from '../services.js';
 
-export interface RestoredRunsParts extends ContextParts<'ownId' | 'clock' | 'random' | 'peers'> {
+export interface RestoredRunsParts extends ContextParts<'clock' | 'random'> {
   readonly coordinator: Pick<Coordinator, 'context' | 'restore'>;
   readonly hints: HintSink;
   /** Until when each late replica gets no runs, on the monotonic clock. */
@@ -79,7 +78,7 @@ export async function writeRestored(
 
 /** Returns undefined if the records need single writes. Those share messages, so one record is no run. */
 function routeOfRun(
-  { coordinator, ownId, clock, peers, lateUntilMs }: RestoredRunsParts,
+  { coordinator, clock, lateUntilMs }: RestoredRunsParts,
   { id, name: namespace }: Namespace,
   run: readonly RestoredRecord[],
 ): Route | undefined {
@@ -91,18 +90,11 @@ function routeOfRun(
   } as const;
   const route = run.length > 1 ? findRoute(coordinator.context, query) : undefined;
   if (route === undefined || route instanceof KvError) return undefined;
-  // An older replica would confirm a run even if its range moved meanwhile.
-  const takesRuns = route.plan.replicas.every(
-    ({ nodeId }, at) =>
-      nodeId === ownId ||
-      !route.alive[at] ||
-      (peers.linkTo(nodeId)?.remote()?.wireMax ?? 0) >= RUNS_SINCE,
-  );
   const isLate = route.plan.replicas.some(
     ({ nodeId }, at) =>
       route.alive[at] === true && clock.monotonicMs() < (lateUntilMs.get(nodeId) ?? 0),
   );
-  return takesRuns && !isLate && route.namespace.id === id && route.planCache.view.metadata.opened
+  return !isLate && route.namespace.id === id && route.planCache.view.metadata.opened
     ? route
     : undefined;
 }

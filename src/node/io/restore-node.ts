@@ -216,7 +216,7 @@ function isOf(state: ClusterMetadata, { cluster, clusterId }: NamedCluster): boo
   return cluster === state.clusterName && fitsRestore(state, clusterId);
 }
 
-/** Lists the ids that seeds propose while they load their parts. Release 0.6.0 proposes none. */
+/** Lists the ids that seeds propose while they load their parts. */
 function offersIn(replies: readonly SeedResponse[]): (NamedCluster & Pick<LoadProgress, 'step'>)[] {
   return failuresIn(replies).flatMap((error) => {
     if (!(error instanceof NodeLoading)) return [];

@@ -74,7 +74,7 @@ export function withoutPlan(metadata: ClusterMetadata): ClusterMetadata {
 
 /**
  * Computes the first metadata of the new cluster. Nodes with the same choice and id get the same
- * result. Without an id, it has the one that release 0.6.0 derives.
+ * result. Without an id, it has the derived one.
  */
 export function restoredCluster(
   summary: BackupSummary,

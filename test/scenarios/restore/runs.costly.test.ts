@@ -1,6 +1,5 @@
 import { assert, describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
-import { RUNS_SINCE } from '../../../src/core/messages.js';
 import { NAMESPACE_MODES } from '../../../src/core/metadata/cluster-metadata.js';
 import { namespaceNamed } from '../../../src/core/metadata/namespaces.js';
 import { SLOT_COUNT, tokenOf } from '../../../src/core/ring/token.js';
@@ -106,17 +105,6 @@ describe('a batch of a restore', () => {
     const { cluster, sent } = await watched(answering(fenced));
     await load(cluster);
     expect(sent).toEqual({ runs: 2, singles: 2 * KEYS.length });
-  });
-
-  it('goes as single writes beside a replica of release 0.4.0', async () => {
-    const { cluster, sent } = await watched((link) => ({
-      remote: () => {
-        const hello = link.remote();
-        return hello?.name === 'n3' ? { ...hello, wireMax: RUNS_SINCE - 1 } : hello;
-      },
-    }));
-    await load(cluster);
-    expect(sent).toEqual({ runs: 0, singles: 2 * KEYS.length });
   });
 
   it('crosses once to another data centre, and waits for its quorum', async () => {
