@@ -87,6 +87,7 @@ class Replica {
   readonly #replica: RepairReplica;
   readonly #effort: Effort;
   readonly name: string;
+  readonly distance = 'near';
 
   constructor(n: number, opened: OpenedStore, { env, effort }: { env: Env; effort: Effort }) {
     this.name = `n${n}`;

@@ -44,6 +44,7 @@ type Shape = 'many tokens' | 'one hash tag';
 
 /** One of three replicas, on a real disk that counts what is read from it. */
 class CountedReplica {
+  readonly distance = 'near';
   readonly name: string;
   readonly #number: number;
   readonly #env: ReturnType<typeof benchEnv>;

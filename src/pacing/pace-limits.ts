@@ -167,8 +167,6 @@ export const PACE = {
   /** The hashes that a replica computes in one turn, and the leaves that they cover. */
   hashes: { pieces: 128, leaves: 16_384 },
   serialState: { stepDivisor: 8 },
-  /** The rate for a node of release 0.5.0 or earlier under full pressure, by its clients' state. */
-  unscheduled: { none: Infinity, served: 4 * MIB, late: 2 * MIB, slowerOutsidePlans: 8 },
   /**
    * A page of a copy holds a share of a second's bytes. Beside clients it holds `turnBytes` for each of its
    * turns, and a record counts for at least `recordBytes`, because small records cost CPU by their number.

@@ -72,8 +72,7 @@ export function repairRestarts(
 }
 
 /** Says why a node slows background work down, after the node's name. */
-export function yieldText(clients: 'served' | 'late', share: number | undefined): string {
+export function yieldText(clients: 'served' | 'late', share: number): string {
   const why = clients === 'late' ? 'keeps clients waiting' : 'serves clients';
-  if (share === undefined) return why;
   return `${why}, and gives this work ${Math.round(100 * share)}% of its time`;
 }

@@ -51,7 +51,7 @@ export type RepairRequestBody =
    */
   | {
       readonly kind: 'settle';
-      /** The delete cut-offs. Releases up to 0.8.0 purge no further. */
+      /** The slots, with their delete cut-offs. */
       readonly watermarks: readonly ValuedRun[];
       readonly onlyExpired?: boolean | undefined;
       /** Cursor from the previous reply; undefined for the first request. */
@@ -59,17 +59,14 @@ export type RepairRequestBody =
     }
   /** Requests one hash per piece of the runs, as split by `splitRuns`. */
   | { readonly kind: 'hashes'; readonly runs: readonly LeafRun[]; readonly pieces: number }
-  /**
-   * Requests part sums for as many leading slots as time allows. A release without sums replies
-   * with hashes.
-   */
+  /** Requests part sums for as many leading slots as time allows. */
   | {
       readonly kind: 'sums';
       readonly slots: readonly number[];
       /** The seed of the sums' hashes. It is new for each request. */
       readonly seed: Hash64;
     }
-  /** Requests a page of a slot's spans. Only for a replica that reports `hasSpans`. */
+  /** Requests a page of a slot's spans. */
   | {
       readonly kind: 'spans';
       readonly slot: number;
@@ -81,29 +78,23 @@ export type RepairRequestBody =
       readonly kind: 'list';
       readonly slot: number;
       readonly after: Uint8Array | undefined;
-      /**
-       * The parts to list, ascending. Empty means the whole slot, which a release without sums
-       * always lists.
-       */
+      /** The parts to list, ascending. Empty means the whole slot. */
       readonly parts: readonly PartRun[];
-      /** Only the keys in this range. A release without spans ignores it. */
+      /** Only the keys in this range. */
       readonly range?: KeyBounds | undefined;
-      /** Further slots to list from their start. Releases up to 0.3.0 ignore them. */
+      /** Further slots to list from their start. */
       readonly more?: readonly { readonly slot: number; readonly parts: readonly PartRun[] }[];
     }
   /** Fetches the records of as many leading keys as fit. */
   | { readonly kind: 'fetch'; readonly dataKeys: readonly Uint8Array[] }
-  /**
-   * Streams all records of the slots in key order, after a key, to a node that has none of them.
-   * Requires wire version 3.
-   */
+  /** Streams all records of the slots in key order, after a key, to a node that has none of them. */
   | {
       readonly kind: 'scan';
       readonly runs: readonly SlotRun[];
       readonly after: Uint8Array | undefined;
       /** Maximum reply size, except that one record always fits. */
       readonly pageBytes: number;
-      /** With it, `runs` is empty, so that releases up to 0.7.0 decline with an empty page. */
+      /** With it, `runs` is empty. */
       readonly log?: LogScan | undefined;
     }
   /** A page of a client's scan. It shares the repair connection, away from live requests. */
@@ -157,9 +148,9 @@ export interface MonotonicTime {
 export interface ClientLoad {
   /** Whether the node is serving clients, and whether they wait longer than usual. */
   readonly state: 'none' | 'served' | 'late';
-  /** How far a driver without a scheduler yields: 0 on an almost idle node, 1 on a busy one. */
+  /** How busy clients keep the node: 0 on an almost idle node, 1 on a busy one. */
   readonly pressure: number;
-  /** The share of its time that the node gives to this work. Absent up to release 0.5.0. */
+  /** The share of its time that the node gives to this work. Absent means all of it. */
   readonly share?: number | undefined;
 }
 
@@ -182,15 +173,10 @@ export type RepairReply =
       readonly expired?: readonly ValuedRun[] | undefined;
       /** Its clock has not been compared, so it may issue old versions, and no cut-off may rise. */
       readonly isClockUnconfirmed?: boolean | undefined;
-      /**
-       * The replica lost data in these slots and has not fully recovered. Older releases never set
-       * this.
-       */
+      /** The replica lost data in these slots and has not fully recovered. */
       readonly hasLost: boolean;
       /** With `hasLost`: the replica only dropped the last frame of its log. */
       readonly droppedFrame?: boolean | undefined;
-      /** The replica answers `spans`, lists without reading values, and limits its own reading. */
-      readonly hasSpans: boolean;
       /** The replica is sending hints to an owner of these slots, or is receiving hints. */
       readonly hasHints: boolean;
     }

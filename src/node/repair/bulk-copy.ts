@@ -70,7 +70,7 @@ export interface BulkCopyParts {
  */
 export class BulkCopy {
   readonly #parts: BulkCopyParts;
-  /** Indexes of the sources. Empty if every partner is a gainer or does not support scans. */
+  /** Indexes of the sources. Empty if every partner is a gainer. */
   #sources: readonly number[];
   readonly #size: PageSize;
 
@@ -206,7 +206,7 @@ export function nearestOf(
 ): readonly number[] {
   return (
     (['here', 'near', 'far'] as const)
-      .map((distance) => at.filter((partnerIndex) => partners[partnerIndex]?.scans === distance))
+      .map((distance) => at.filter((partnerIndex) => partners[partnerIndex]?.distance === distance))
       .find(({ length }) => length > 0) ?? []
   );
 }

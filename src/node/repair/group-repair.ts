@@ -1,6 +1,5 @@
 import { unfinishedByNode } from '../../core/backup/restore-state.js';
 import { KvError } from '../../core/errors.js';
-import { FORWARDING_SINCE } from '../../core/messages.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { memberOf } from '../../core/metadata/member-of.js';
@@ -121,7 +120,7 @@ export class GroupRepairs {
   constructor(parts: GroupRepairParts) {
     this.#parts = parts;
     const { metadata } = parts;
-    this.pace = new RepairPace(parts.clock, () => metadata.current()?.metadata.plan !== undefined);
+    this.pace = new RepairPace(parts.clock);
     this.purges = new PurgeSchedule(parts);
     this.#planLimit = streamLimit(parts, () => streamRateOf(metadata.current()?.metadata ?? {}));
   }
@@ -182,7 +181,7 @@ export class GroupRepairs {
     const { deletedMs: watermarkMs, expiredMs } = isWhole
       ? this.purges.planOf(group, options)
       : NO_CUT_OFFS;
-    const isFar = partners.some(({ scans }) => scans === 'far');
+    const isFar = partners.some(({ distance }) => distance === 'far');
     const tryIndex = tries.done.push(NOTHING_DONE) - 1;
     const paces = this.#paceOf(group, options, { nodeIds: queried, isFar, signal, checkpoint });
     const steps = { partners: queried, isPurge: watermarkMs > 0, pace: paces.bulkPace };
@@ -419,7 +418,7 @@ export class GroupRepairs {
     if (nodeId === ownId) {
       const send = (body: RepairRequestBody): Promise<RepairReply> =>
         replica.handle({ epoch, namespace, body }, REPAIR_LIMITS.requestMs);
-      return { name: peers.nameOf(ownId), scans: 'here', call: send };
+      return { name: peers.nameOf(ownId), distance: 'here', call: send };
     }
     if (!this.isAlive(nodeId)) return undefined;
     const link = peers.linkTo(nodeId);
@@ -434,12 +433,10 @@ export class GroupRepairs {
         throw new KvError(error.code, `${name} is unreachable`, { cause: error });
       }
     };
-    const wireMax = link.remote()?.wireMax ?? 0;
     const dc = this.#dcOf(nodeId);
     const distance = dc === this.#dcOf(ownId) ? 'near' : 'far';
-    const forwards = distance === 'far' && dc !== undefined && wireMax >= FORWARDING_SINCE;
-    const remote = forwards ? { nodeId, dc } : undefined;
-    return { name, scans: wireMax >= 3 ? distance : undefined, remote, call };
+    const remote = distance === 'far' && dc !== undefined ? { nodeId, dc } : undefined;
+    return { name, distance, remote, call };
   }
 
   #dcOf(nodeId: NodeId): string | undefined {

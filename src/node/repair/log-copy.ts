@@ -189,7 +189,7 @@ class LogCopy<Group extends GainedGroup> {
     for (const { group } of covered) onSent(group, 0);
     const targets = [...new Set(covered.map(({ target }) => target))];
     const all = [partner, ...targets.flatMap(({ partners }) => partners)];
-    const isFar = all.some(({ scans }) => scans === 'far');
+    const isFar = all.some(({ distance }) => distance === 'far');
     const pace = paceOf([source, ...new Set(targets.flatMap(({ gainers }) => gainers))], isFar);
     const streams = Array.from({ length: isFar ? LIMITS.farPages : LIMITS.nearPages });
     await eachAtOnce(streams, streams.length, () =>

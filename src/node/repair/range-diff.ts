@@ -16,8 +16,6 @@ import { callPartner } from './repair-partner.js';
 import { spansOf } from './slot-comparison.js';
 
 export interface RangeDiffParts extends BulkCopyParts {
-  /** Whether each partner answers `spans`. */
-  readonly hasSpans: readonly boolean[];
   /** Slots that were copied in bulk before the repair began. */
   readonly filled?: readonly LeafRun[] | undefined;
 }
@@ -173,8 +171,8 @@ export class RangeDiff {
     slot: number,
     { behind, empty, records }: DifferingPiece,
   ): Promise<readonly number[]> {
-    const { partners, hasSpans, checkpoint } = this.#parts;
-    if (records === 0 || hasSpans.includes(false)) return behind;
+    const { partners, checkpoint } = this.#parts;
+    if (records === 0) return behind;
     const lacking: number[] = [];
     for (const gainer of behind) {
       const spans = empty.includes(gainer)

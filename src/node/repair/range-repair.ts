@@ -19,8 +19,6 @@ import type {
 } from '../../core/repair/repair-messages.js';
 import { sentBytes } from '../../core/repair/repair-size.js';
 import { SlotMap, type ValuedRun } from '../../core/repair/slot-map.js';
-import { isInParts } from '../../core/repair/slot-parts.js';
-import { tokenOfData } from '../../core/version/data-key.js';
 import { isTombstoneRecord, RECORD_OVERHEAD } from '../../core/version/record-codec.js';
 import type { Random } from '../../env/random.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
@@ -128,8 +126,6 @@ export interface RangeRepairParts {
 export class RangeRepair {
   readonly #plan: RangeRepairPlan;
   readonly #parts: RangeRepairParts;
-  /** Whether each partner reported `hasSpans`. */
-  #hasSpans: readonly boolean[] = [];
   #tally: RangeRepairResult = NOTHING_DONE;
   readonly #unreadable = new UnreadableCopies();
   /** The highest cut-offs of any partner, per slot. What they cover counts as purged on all. */
@@ -140,7 +136,7 @@ export class RangeRepair {
   readonly #failures: unknown[] = [];
   /** The refusals of partners with a full disk, by index. They still get the deletes. */
   readonly #full = new Map<number, KvError>();
-  /** A partner is too old to list several slots at once, or the slots are too large. */
+  /** The slots are too large to list several at once. */
   #listsSingly = false;
 
   constructor(plan: RangeRepairPlan, parts: RangeRepairParts) {
@@ -157,7 +153,6 @@ export class RangeRepair {
     this.#step('begin');
     const begun = await this.#sendToAll({ kind: 'begin', runs }, 'begun');
     this.#parts.requireEnough?.(begun);
-    this.#hasSpans = begun.map(({ hasSpans }) => hasSpans);
     for (const { watermarks, expired = [] } of begun) {
       for (const run of watermarks) this.#deletedUpTo.raise(run, run.value);
       for (const run of expired) this.#expiredUpTo.raise(run, run.value);
@@ -184,21 +179,15 @@ export class RangeRepair {
         ),
       );
     };
-    const partnerIndexes = [...partners.keys()];
     if (isWhole && this.#unreadable.count() > 0) {
       // A partner that lost data serves no reads until it receives `complete`. Healing may need
-      // those reads, and the partner now has every readable record, so notify it early. An older
-      // release shows its loss only by having no watermarks.
-      const isWaiting = (i: number): boolean =>
-        lost.includes(i) || begun[i]!.watermarks.some(({ value }) => value === 0);
+      // those reads, and the partner now has every readable record, so notify it early.
       // After a restore all owners wait, and each may hold what heals the others' corrupt records.
       const mayServe = (i: number): boolean =>
         this.#unreadable.hasNoneAt(i) || (lost.length > 1 && begun[i]!.droppedFrame === true);
       // A node without a part would vote for the older copy from which it was just refilled.
       const barred = this.#plan.isRestoring === true ? emptied : [];
-      const early = partnerIndexes.filter(
-        (i) => isWaiting(i) && mayServe(i) && !barred.includes(i),
-      );
+      const early = lost.filter((i) => mayServe(i) && !barred.includes(i));
       await complete(early, NO_CUT_OFFS);
     }
     await this.#awaitHealing(lost);
@@ -208,7 +197,7 @@ export class RangeRepair {
       const mayRise = begun.every(({ isClockUnconfirmed }) => isClockUnconfirmed !== true);
       const { watermarkMs: deletedMs, expiredMs = 0 } = this.#plan;
       const cutOffs = mayRise ? { deletedMs, expiredMs } : NO_CUT_OFFS;
-      await complete(partnerIndexes, cutOffs);
+      await complete([...partners.keys()], cutOffs);
       if (cutOffs.deletedMs > 0)
         await this.#settle(runs.map(({ from, to }) => ({ from, to, value: cutOffs.deletedMs })));
     }
@@ -226,7 +215,6 @@ export class RangeRepair {
       filled: this.#plan.filled,
       pace,
       add,
-      hasSpans: this.#hasSpans,
     });
   }
 
@@ -274,7 +262,6 @@ export class RangeRepair {
     this.#step('sync');
     const comparison = new SlotComparison({
       partners: this.#plan.partners,
-      hasSpans: !this.#hasSpans.includes(false),
       random: this.#parts.random,
       checkpoint: () => this.#checkAndReport(),
     });
@@ -317,7 +304,6 @@ export class RangeRepair {
     );
     const [first, ...more] = asked;
     if (first === undefined || more.length === 0 || this.#listsSingly) return slots;
-    if (this.#hasSpans.includes(false)) return slots;
     this.#checkAndReport();
     const request = { kind: 'list', after: undefined, more, ...first } as const;
     const replies = await this.#sendToAll(request, 'listed');
@@ -419,20 +405,10 @@ export class RangeRepair {
     this.#checkAndReport();
     const request = { kind: 'list', slot, after, parts: parts ?? [], range } as const;
     const lists = await this.#sendToAll(request, 'listed');
-    // An older release reads every value that it lists, and has no limit of its own.
-    const readBytes = Math.max(
-      ...lists.map(({ copies }, i) => (this.#hasSpans[i] === true ? 0 : valueBytesOf(copies))),
-    );
-    if (readBytes > 0) await this.#parts.pace(readBytes);
     const until = lowestEnd(lists);
-    // An older release also lists more than was requested, which the others must not seem to lack.
-    const isRequested = ({ dataKey }: ListedCopy): boolean =>
-      (parts === undefined || isInParts(parts, tokenOfData(dataKey))) &&
-      (range === undefined ||
-        (compareBytes(dataKey, range.gte) >= 0 && compareBytes(dataKey, range.lt) < 0));
     const replicas = lists.map(({ copies, unreadable, watermarkMs }) => ({
       unreadable: new Set(unreadable.map(toHex)),
-      copies: upTo(copies, until).filter(isRequested),
+      copies: upTo(copies, until),
       watermarkMs,
     }));
     return { replicas, until };
@@ -544,10 +520,6 @@ interface ListedPage {
 /** Whether a listing reaches the end of its slot, and could read every record. */
 function isPlain(list: ListedReply | undefined): list is ListedReply {
   return list?.unreadable.length === 0 && list.until === undefined;
-}
-
-function valueBytesOf(copies: readonly ListedCopy[]): number {
-  return copies.reduce((sum, { digest }) => sum + digest.sizeBytes, 0);
 }
 
 /** Returns the leading records that fit in one reply, so that the holder reads none in vain. */

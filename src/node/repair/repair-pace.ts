@@ -1,8 +1,11 @@
 import { KvError } from '../../core/errors.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
-import type { RepairRequestBody, RepairReply } from '../../core/repair/repair-messages.js';
-import { sentBytes } from '../../core/repair/repair-size.js';
+import type {
+  ClientLoad,
+  RepairRequestBody,
+  RepairReply,
+} from '../../core/repair/repair-messages.js';
 import type { Clock } from '../../env/clock.js';
 import { BUDGET, PACE } from '../../pacing/pace-limits.js';
 import { yieldText } from '../../wording/repair-text.js';
@@ -21,8 +24,6 @@ export interface PaceOfNode {
 /** A node's last reply counts for this long. */
 const KNOWN_MS = 60_000;
 
-type LoadReply = Extract<RepairReply, { readonly kind: 'applied' | 'scanned' }>;
-
 /** The rate that a share of a node's time pays for, if a page's transport costs as much as its turn. */
 function rateAt(share: number): number {
   const turnsPerSecond = (1000 * share) / (2 * BUDGET.turnMs + BUDGET.overheadMs);
@@ -36,12 +37,8 @@ function rateAt(share: number): number {
 export class RepairPace {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   readonly #nodes = new Map<NodeId, PaceOfNode>();
-  /** When each node without a scheduler has rested enough. */
-  readonly #restedMs = new Map<NodeId, number>();
-  readonly #hasPlan: () => boolean;
 
-  constructor(clock: Pick<Clock, 'monotonicMs'>, hasPlan = (): boolean => true) {
-    this.#hasPlan = hasPlan;
+  constructor(clock: Pick<Clock, 'monotonicMs'>) {
     this.#clock = clock;
   }
 
@@ -76,9 +73,8 @@ export class RepairPace {
       for (let delayMs: number = REPAIR_LIMITS.refusedMs; ; delayMs *= 2) {
         try {
           const reply = await partner.call(request);
-          if (reply.kind !== 'applied' && reply.kind !== 'scanned') return reply;
-          const restMs = this.#noteLoad(nodeId, request, reply);
-          if (restMs > 0) await wait(restMs);
+          if (reply.kind === 'applied' || reply.kind === 'scanned')
+            this.#noteLoad(nodeId, reply.clients);
           return reply;
         } catch (error) {
           if (!(error instanceof KvError)) throw error;
@@ -94,27 +90,12 @@ export class RepairPace {
     return { ...partner, call };
   }
 
-  /** Returns how long the driver must pause, because the node's release has no scheduler. */
-  #noteLoad(nodeId: NodeId, request: RepairRequestBody, reply: LoadReply): number {
-    const { state, pressure, share } = reply.clients;
-    const why = state === 'none' ? '' : yieldText(state, share);
-    const nowMs = this.#clock.monotonicMs();
-    const rate = PACE.unscheduled[state] / pressure;
-    const bytesPerSecond = Math.floor(Math.min(rate, PACE.repair.max));
-    const unscheduled = rate === Infinity ? {} : { bytesPerSecond, share: 1 - pressure, why };
-    this.#note(nodeId, share === undefined ? unscheduled : { share, why });
-    if (share !== undefined) return 0;
-    const copies = 'copies' in request ? request.copies : 'copies' in reply ? reply.copies : [];
-    // Small records cost by their number.
-    let bytes = Math.max(sentBytes(copies), copies.length * PACE.pages.recordBytes);
-    if (request.kind === 'apply' && !this.#hasPlan()) bytes *= PACE.unscheduled.slowerOutsidePlans;
-    const restedMs = Math.max(nowMs, this.#restedMs.get(nodeId) ?? 0) + (1000 * bytes) / rate;
-    this.#restedMs.set(nodeId, restedMs);
-    return restedMs - nowMs;
+  #noteLoad(nodeId: NodeId, { state, share = 1 }: ClientLoad): void {
+    this.#note(nodeId, { share, why: state === 'none' ? '' : yieldText(state, share) });
   }
 
-  #note(nodeId: NodeId, { share = 1, why = '', bytesPerSecond = rateAt(share) }): void {
+  #note(nodeId: NodeId, { share, why }: Pick<PaceOfNode, 'share' | 'why'>): void {
     const atMs = this.#clock.monotonicMs();
-    this.#nodes.set(nodeId, { nodeId, atMs, bytesPerSecond, share, why });
+    this.#nodes.set(nodeId, { nodeId, atMs, bytesPerSecond: rateAt(share), share, why });
   }
 }

@@ -5,12 +5,9 @@ import type { RepairRequestBody, RepairReply } from '../../core/repair/repair-me
 /** A local or remote replica that takes part in a repair. */
 export interface RepairPartner {
   readonly name: string;
-  /**
-   * Set if the partner supports `scan`. `here` is the driver itself, and `near` is the same data
-   * centre.
-   */
-  readonly scans?: 'here' | 'near' | 'far' | undefined;
-  /** Set if the partner is in another data centre than the driver, and can forward records. */
+  /** `here` is the driver itself, and `near` is the same data centre. */
+  readonly distance: 'here' | 'near' | 'far';
+  /** Set if the partner is in another data centre than the driver, where it can forward records. */
   readonly remote?: { readonly nodeId: NodeId; readonly dc: string } | undefined;
   /** @throws KvError */
   call(request: RepairRequestBody, timeoutMs?: number): Promise<RepairReply>;
@@ -23,14 +20,11 @@ export interface RepairPartner {
 export async function callPartner<K extends RepairReply['kind']>(
   partner: RepairPartner,
   request: RepairRequestBody,
-  ...kinds: readonly K[]
+  kind: K,
 ): Promise<Extract<RepairReply, { kind: K }>> {
   const reply = await partner.call(request);
-  if (!kinds.some((kind) => kind === reply.kind))
-    throw new KvError(
-      'KV_UNREACHABLE',
-      `${partner.name} replied ${reply.kind}, expected ${kinds.join(' or ')}`,
-    );
+  if (reply.kind !== kind)
+    throw new KvError('KV_UNREACHABLE', `${partner.name} replied ${reply.kind}, expected ${kind}`);
   // The cast is safe because `kind` discriminates the union.
   return reply as Extract<RepairReply, { kind: K }>;
 }

@@ -254,7 +254,6 @@ export class RepairReplica {
       hasLost: hasLost(namespace, runs),
       droppedFrame:
         (store.lossMs() === undefined && store.droppedFrames.touches(namespace, runs)) || undefined,
-      hasSpans: true,
       hasHints: hasHints(namespace, runs),
     };
   }

@@ -20,14 +20,12 @@ export interface SlotDifference {
 
 export interface SlotComparisonParts {
   readonly partners: readonly RepairPartner[];
-  /** Whether all partners answer `spans`. */
-  readonly hasSpans: boolean;
   readonly random: Pick<Random, 'nextU32'>;
   /** Throws if the repair is aborted. */
   readonly checkpoint: () => void;
 }
 
-type HashReply = Extract<RepairReply, { kind: 'sums' | 'hashes' }>;
+type SlotSums = Extract<RepairReply, { kind: 'sums' }>['slots'];
 
 /**
  * Finds where slots differ, so that the rest need not be listed. Small slots are summed from their
@@ -35,7 +33,6 @@ type HashReply = Extract<RepairReply, { kind: 'sums' | 'hashes' }>;
  */
 export class SlotComparison {
   readonly #parts: SlotComparisonParts;
-  #hasSums = true;
 
   constructor(parts: SlotComparisonParts) {
     this.#parts = parts;
@@ -48,11 +45,7 @@ export class SlotComparison {
   async compare(slots: readonly number[]): Promise<readonly SlotDifference[]> {
     const { partners } = this.#parts;
     const some = slots.slice(0, REPAIR_LIMITS.sumSlots);
-    const replies = this.#hasSums ? await this.#fetchSums(some) : [];
-    const sums = replies.flatMap((reply) => (reply.kind === 'sums' ? [reply.slots] : []));
-    // An older release that does not support `sums` treats it as a `hashes` request.
-    this.#hasSums = sums.length === partners.length;
-    if (!this.#hasSums) return some.map((slot) => ({ slot, isLarge: false }));
+    const sums = await this.#fetchSums(some);
     const summed = Math.min(some.length, ...sums.map(({ length }) => length));
     return some.slice(0, summed).map((slot, i) => {
       const replicas = sums.flatMap((of) => of[i] ?? []);
@@ -66,8 +59,7 @@ export class SlotComparison {
    * @throws KvError if a request to a partner fails
    */
   async rangesOf(slot: number): Promise<readonly KeyBounds[] | undefined> {
-    const { partners, hasSpans, checkpoint } = this.#parts;
-    if (!hasSpans) return undefined;
+    const { partners, checkpoint } = this.#parts;
     const replies = await Promise.all(partners.map((one) => spansOf(one, slot, checkpoint)));
     const replicas = replies.filter((spans) => spans !== undefined);
     const first = replicas[0]?.[0];
@@ -77,15 +69,15 @@ export class SlotComparison {
     return differingRanges(replicas, bounds.lt);
   }
 
-  async #fetchSums(slots: readonly number[]): Promise<readonly HashReply[]> {
+  async #fetchSums(slots: readonly number[]): Promise<readonly SlotSums[]> {
     const { partners, random } = this.#parts;
     const seed = { hi: random.nextU32(), lo: random.nextU32() };
     return await Promise.all(
       partners.map(async (partner) => {
-        const reply = await callPartner(partner, { kind: 'sums', slots, seed }, 'sums', 'hashes');
-        if (reply.kind === 'sums' && reply.slots.length === 0)
+        const reply = await callPartner(partner, { kind: 'sums', slots, seed }, 'sums');
+        if (reply.slots.length === 0)
           throw new KvError('KV_UNREACHABLE', `${partner.name} sent no slot sums`);
-        return reply;
+        return reply.slots;
       }),
     );
   }

@@ -60,8 +60,6 @@ export function repairRequestBody(body: RepairRequestBody): NonNullable<RequestM
     case 'sums': {
       const runs = body.slots.map((slot) => ({ from: slot, to: slot + 1 }));
       const sumSeed = hashBytes(Uint32Array.of(body.seed.hi, body.seed.lo));
-      // An older node ignores the seed and replies with hashes, which shows that it does not
-      // support sums.
       return { $case: 'hashes', value: { runs, pieces: runs.length, sumSeed } };
     }
     case 'spans':
@@ -204,6 +202,7 @@ export function repairReplyBody(reply: RepairReply): NonNullable<ResponseMessage
         $case: 'begun',
         value: {
           ...reply,
+          hasSpans: true,
           floors: reply.watermarks.map(watermarkMessage),
           expired: (reply.expired ?? []).map(watermarkMessage),
         },
@@ -254,7 +253,7 @@ export function repairReplyBody(reply: RepairReply): NonNullable<ResponseMessage
 export function repairReplyOf(body: ResponseMessage['body']): RepairReply {
   switch (body?.$case) {
     case 'begun': {
-      const { floors, expired: set, ...rest } = body.value;
+      const { floors, expired: set, hasSpans: _, ...rest } = body.value;
       const expired = set.length === 0 ? undefined : set.map(watermarkOf);
       return { kind: 'begun', watermarks: floors.map(watermarkOf), expired, ...rest };
     }
@@ -427,7 +426,7 @@ function loadMessage({ state, pressure, share }: ClientLoad): LoadFields {
   return { clients: clientsMessage[state], pressure, share };
 }
 
-/** Parses a client load. Where a release says less or more than this one, it assumes the worst. */
+/** Parses a client load. It assumes the worst of a missing or unknown value. */
 function loadOf({ clients, pressure, share }: LoadFields): ClientLoad {
   const isValid = pressure !== undefined && pressure >= 0 && pressure <= 1;
   if (clients === ClientLoadMessage.CLIENT_LOAD_NONE)

@@ -27,7 +27,6 @@ export const REPAIR_EXAMPLES: readonly (readonly [RepairRequestBody, RepairReply
       boot: 9,
       watermarks: [{ from: 0, to: 7, value: version.ms }],
       hasLost: true,
-      hasSpans: true,
       hasHints: true,
     },
   ],

@@ -150,7 +150,7 @@ describe('a move loses a write that one of three old owners missed when', () => 
           if (partner === undefined || one === undefined || moving?.old.includes(nodeId) !== true)
             return partner;
           return {
-            name: partner.name,
+            ...partner,
             call: (request) => (request.kind === 'hashes' ? one : partner).call(request),
           };
         },

@@ -167,7 +167,7 @@ describe('a repair that lists parts of slots', () => {
     await fc.assert(
       fc.asyncProperty(states, async (state) => {
         const [inParts, whole] = [await replicasWith(state), await replicasWith(state)];
-        whole.old = [0, 1, 2];
+        whole.listsWhole = true;
         const done = await endOf(inParts);
         const { listed } = inParts;
         expect(await endOf(whole)).toEqual(done);

@@ -52,13 +52,15 @@ export class ThreeReplicas {
   /** The repair times of each store. */
   readonly times: RepairTimes[] = [];
   checkpoint = (): void => undefined;
-  /** Replicas on an older release, which ignores unknown fields. */
-  old: readonly number[] = [];
+  /** Replicas that list one slot in each request, as they do if the slots are large. */
+  singly: readonly number[] = [];
+  /** Whether the replicas list whole slots, whichever parts differ. */
+  listsWhole = false;
   hasHints: (replica: number) => boolean = () => false;
   /** Replicas that report data loss. */
   lost: readonly number[] = [];
-  /** The distance to each replica that supports scans. */
-  distances: readonly RepairPartner['scans'][] = ['here', 'near', 'near'];
+  /** The distance to each replica. */
+  distances: readonly RepairPartner['distance'][] = ['here', 'near', 'near'];
   /** The cluster view that all replicas share. */
   view: ClusterView = clusterViewOf(clusterOfSize(3));
   /** Each replica's clock, or undefined if it has not been compared with a peer's. */
@@ -186,7 +188,7 @@ export class ThreeReplicas {
   partner(replica: number): RangeRepairPlan['partners'][number] {
     return {
       name: `n${replica + 1}`,
-      scans: this.distances[replica],
+      distance: this.distances[replica]!,
       call: (request) => this.#send(replica, request),
     };
   }
@@ -286,14 +288,17 @@ export class ThreeReplicas {
       },
     });
     const { epoch } = view.metadata;
-    const understood = this.old.includes(replica) ? asOldRelease(query) : query;
-    const request = { epoch, namespace: NAMESPACE, body: understood };
+    const request = { epoch, namespace: NAMESPACE, body: this.#asServed(replica, query) };
     const reply = await own.handle(request, 10_000);
     if (reply.kind === 'listed')
       for (const { copies } of [reply, ...(reply.more ?? [])]) this.listed += copies.length;
-    return reply.kind === 'begun' && this.old.includes(replica)
-      ? { ...reply, hasSpans: false }
-      : reply;
+    return reply;
+  }
+
+  #asServed(replica: number, request: RepairRequestBody): RepairRequestBody {
+    if (request.kind !== 'list') return request;
+    if (this.listsWhole) return { ...request, parts: [], range: undefined, more: [] };
+    return this.singly.includes(replica) ? { ...request, more: [] } : request;
   }
 
   #timesOf(replica: number): RepairTimes {
@@ -327,12 +332,4 @@ function keyOf(name: string): Uint8Array {
   const offset = /^@(\d+):/.exec(name)?.[1];
   const token = offset === undefined ? tokenOf(key) : SLOT_SIZE * 7 + Number(offset);
   return encodeDataKey({ namespace: NAMESPACE, token, key });
-}
-
-/** Returns the request as a release without sums decodes it. */
-function asOldRelease(request: RepairRequestBody): RepairRequestBody {
-  if (request.kind === 'list') return { ...request, parts: [], range: undefined, more: [] };
-  if (request.kind !== 'sums') return request;
-  const runs = request.slots.map((slot) => ({ from: slot, to: slot + 1 }));
-  return { kind: 'hashes', runs, pieces: runs.length };
 }

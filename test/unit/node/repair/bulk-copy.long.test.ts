@@ -228,14 +228,6 @@ describe('a bulk copy', () => {
     expect(replicas.requests).not.toContain('3 scan');
   });
 
-  it('falls back to listing records if no source supports scans', async () => {
-    replicas.distances = [undefined, undefined, 'here'];
-    await replicas.repair(MOVE);
-    expectEqual();
-    expect(countOf('scan')).toBe(0);
-    expect(countOf('list')).toBeGreaterThan(0);
-  });
-
   it('is not used in a repair that moves no range', async () => {
     await replicas.repair();
     expectEqual();

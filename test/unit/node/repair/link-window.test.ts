@@ -65,8 +65,8 @@ async function copy(given: Copy, hasWindow = true) {
   };
   for (const name of ['n1', 'n2', 'n3']) {
     const partner = hasWindow
-      ? new LinkWindow(clock).limit({ name, call }, () => undefined)
-      : { name, call };
+      ? new LinkWindow(clock).limit({ name, distance: 'far', call }, () => undefined)
+      : { name, distance: 'far' as const, call };
     for (let i = 0; i < streams; i++) void stream(partner);
   }
   await scheduler.advance(forMs);
@@ -112,7 +112,7 @@ describe('the window of a link', () => {
       return Promise.resolve({ kind: 'applied', queuedBytes: 0, clients, forwarded });
     };
     const partner = new LinkWindow({ monotonicMs: () => 0 }).limit(
-      { name: 'n2', call },
+      { name: 'n2', distance: 'far', call },
       () => undefined,
     );
     const reply = await partner.call({ kind: 'apply', copies, drops: [], forwardTo: ['a', 'b'] });

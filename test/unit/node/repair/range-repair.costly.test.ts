@@ -55,14 +55,14 @@ describe('a repair of replicas that differ', () => {
   it('deletes nothing from the slots that a partner leaves out of a shared listing', async () => {
     for (let i = 0; i < 100; i++) await replicas.put(`k${i}`, { ms: 5 }, [i % 3]);
     replicas.before = async (replica, request) => {
-      if (replica === 1 && request.kind === 'list') replicas.old = [1];
+      if (replica === 1 && request.kind === 'list') replicas.singly = [1];
     };
     expect(await replicas.repair()).toMatchObject({ differing: 100, sent: 200, dropped: 0 });
     expect(new Set(replicas.contents()).size).toBe(1);
   });
 
-  it('works on several slots of an older release concurrently, up to its limit', async () => {
-    replicas.old = [2];
+  it('works on several slots that are listed singly at once, up to its limit', async () => {
+    replicas.singly = [2];
     for (let i = 0; i < 100; i++) await replicas.put(`k${i}`, { ms: 5 }, [0]);
     let [listing, max] = [0, 0];
     const { clock } = replicas.stores[0]!;
@@ -80,7 +80,7 @@ describe('a repair of replicas that differ', () => {
   });
 
   it('limits how far fetches run ahead of the throttle', async () => {
-    replicas.old = [2];
+    replicas.singly = [2];
     for (let i = 0; i < 100; i++) await replicas.put(`k${i}`, { ms: 5 }, [i % 3]);
     const { clock } = replicas.stores[0]!;
     let [unpaid, max] = [0, 0];
@@ -109,7 +109,7 @@ describe('a repair of replicas that differ', () => {
   });
 
   it('stops in all slots when one fails', async () => {
-    replicas.old = [2];
+    replicas.singly = [2];
     for (let i = 0; i < 100; i++) await replicas.put(`k${i}`, { ms: 5 }, [0]);
     const { clock } = replicas.stores[0]!;
     let fetches = 0;
@@ -125,11 +125,11 @@ describe('a repair of replicas that differ', () => {
   });
 
   it('reports progress as it runs', async () => {
-    replicas.old = [2];
+    replicas.singly = [2];
     for (let i = 0; i < 5; i++) await replicas.put(`k${i}`, { ms: 5 }, [i % 3]);
     const result = await replicas.repair();
     expect(replicas.progress.length).toBeGreaterThanOrEqual(10);
-    expect(replicas.progress[0]).toEqual({ differing: 1, sent: 0, sentBytes: 0, dropped: 0 });
+    expect(new Set(replicas.progress.map(({ differing }) => differing)).size).toBe(6);
     expect(replicas.progress.at(-1)).toEqual(result);
     const sent = replicas.progress.map((soFar) => soFar.sent);
     expect(sent).toEqual([...sent].sort((a, b) => a - b));
@@ -229,7 +229,7 @@ describe('a repair of replicas that differ', () => {
   });
 
   it('stops between slots when cancelled', async () => {
-    replicas.old = [2];
+    replicas.singly = [2];
     for (let i = 0; i < 20; i++) await replicas.put(`k${i}`, { ms: 5 }, [0]);
     let checks = 0;
     replicas.checkpoint = () => {

@@ -70,27 +70,6 @@ describe.each([
     expect(replicas.listed).toBe(0);
   });
 
-  it('is listed in full, at the rate of its values, beside a release without spans', async () => {
-    await fill();
-    await replicas.put(keyAt(3), { ms: 6 }, [0]);
-    replicas.old = [1];
-    expect(await replicas.repair()).toMatchObject({ sent: 2 });
-    expectEqual();
-    expect(replicas.requests.filter((one) => one.endsWith('spans'))).toEqual([]);
-    expect(replicas.paced).toBeGreaterThan(RECORDS * 'v5'.length);
-  });
-
-  it('loses nothing if a release without spans replaces a replica before the listing', async () => {
-    await fill();
-    await replicas.raiseWatermark(10, [0, 2]);
-    await replicas.put(keyAt(3), { ms: 11 }, [0]);
-    replicas.before = async (__, { kind }) => {
-      if (kind === 'list') replicas.old = [1];
-    };
-    expect(await replicas.repair()).toMatchObject({ sent: 2, dropped: 0 });
-    expect(expectEqual()).toHaveLength(RECORDS);
-  });
-
   it('does not take a record that the index hides for a deleted one', async () => {
     await fill();
     await replicas.raiseWatermark(10, [1]);

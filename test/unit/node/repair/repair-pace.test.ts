@@ -14,7 +14,6 @@ const COMPLETE: RepairRequestBody = {
   boot: 1,
   agoMs: 5,
 };
-const COPY = { dataKey: new Uint8Array(0), record: new Uint8Array(PACE.unscheduled.late) };
 
 let nowMs: number;
 let pace: RepairPace;
@@ -27,6 +26,7 @@ let waits: number[];
 
 const partner: RepairPartner = {
   name: 'n2',
+  distance: 'near',
   call: async () => {
     calls += 1;
     if (refusals === 0) return { kind: 'applied', queuedBytes: 0, clients };
@@ -63,17 +63,6 @@ it('reports the node with the lowest share, until its reply is a minute old', as
   expect(pace.slowest(['a', 'b'])?.nodeId).toBe('b');
   nowMs += 60_001;
   expect(pace.slowest(['a', 'b'])).toBeUndefined();
-});
-
-it.each<[ClientLoad, number]>([
-  [{ state: 'late', pressure: 1, share: 0.04 }, 0],
-  [{ state: 'late', pressure: 1 }, 1],
-  [{ state: 'served', pressure: 0.5 }, 0.25],
-  [{ state: 'none', pressure: 0 }, 0],
-])('pauses only for a busy node without a scheduler: %j', async (load, seconds) => {
-  clients = load;
-  await call({ kind: 'apply', copies: [COPY], drops: [] });
-  expect(nowMs / 1000).toBeCloseTo(seconds);
 });
 
 describe('a failed repair request', () => {

@@ -146,33 +146,7 @@ describe('a slot that a partner cannot sum', () => {
       request.kind === 'sums'
         ? { kind: 'sums', slots: [] }
         : await replicas.partner(1).call(request);
-    const partners = [replicas.partner(0), { name: 'n2', call }];
+    const partners = [replicas.partner(0), { ...replicas.partner(1), call }];
     await expect(replicas.repair({ partners })).rejects.toThrow('n2 sent no slot sums');
-  });
-});
-
-describe('a replica on a release without sums', () => {
-  it('gets one request for sums, then requests to list whole slots', async () => {
-    await fillSlot();
-    for (let i = 0; i < REPAIR_LIMITS.sumSlots * 2; i++)
-      await replicas.put(`k${i}`, { ms: 5 }, [0]);
-    await replicas.put(keyAt(3), { ms: 6 }, [2]);
-    replicas.old = [1];
-    const differing = REPAIR_LIMITS.sumSlots * 2 + 1;
-    expect(await replicas.repair()).toMatchObject({ differing, sent: 2 * differing });
-    expectEqual();
-    expect(replicas.requests.filter((one) => one === '2 sums')).toHaveLength(1);
-    expect(replicas.listed).toBeGreaterThan(3 * COPIES);
-  });
-
-  it('causes no data loss if it replaces a newer one between summing and listing', async () => {
-    await fillSlot();
-    await replicas.raiseWatermark(10, [0, 2]);
-    await replicas.put(keyAt(3), { ms: 11 }, [0]);
-    replicas.before = async (_, { kind }) => {
-      if (kind === 'list') replicas.old = [1];
-    };
-    expect(await replicas.repair()).toMatchObject({ sent: 2, dropped: 0 });
-    expect(expectEqual().split(' ')).toHaveLength(COPIES);
   });
 });

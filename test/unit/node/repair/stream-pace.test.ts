@@ -64,21 +64,21 @@ it('a source serves 256 MiB/s to all receivers together', async () => {
 });
 
 it.each([
-  { pressure: 0.2, isFar: false, isSmall: true },
-  { pressure: 0.2, isFar: true, isSmall: false },
-  { pressure: 0, isFar: false, isSmall: false },
+  { share: 0.8, isFar: false, isSmall: true },
+  { share: 0.8, isFar: true, isSmall: false },
+  { share: 1, isFar: false, isSmall: false },
 ])(
   'a repair has small pages only among near and busy owners: %j',
-  async ({ pressure, isFar, isSmall }) => {
+  async ({ share, isFar, isSmall }) => {
     const clock = new SimProcess('n0', new Scheduler(eachTurn));
     const pace = new RepairPace(clock);
     const reply = {
       kind: 'applied',
       queuedBytes: 0,
-      clients: { state: 'served', pressure },
+      clients: { state: share < 1 ? 'served' : 'none', pressure: 0, share },
     } as const;
     await pace
-      .watch('b', { name: 'b', call: async () => reply }, async () => undefined)
+      .watch('b', { name: 'b', distance: 'near', call: async () => reply }, async () => undefined)
       .call({ kind: 'apply', copies: [], drops: [] });
     const limitOf = (rate: number) => streamLimit({ clock }, () => rate);
     const group = paceOfRepair({ ...groupOn(clock), pace, isFar }, limitOf(MIB), limitOf(64 * MIB));
@@ -103,7 +103,7 @@ describe('a node that stores pages more slowly than they arrive', () => {
     } as const;
     const call = () =>
       new Promise<typeof applied>((resolve) => clock.after(WRITE_MS, () => resolve(applied)));
-    const store = stored.limit({ name: 'own', call }, () => undefined);
+    const store = stored.limit({ name: 'own', distance: 'here', call }, () => undefined);
     const waitAfter = async (pages: number): Promise<number> => {
       const startMs = clock.monotonicMs();
       const writes = Array.from({ length: pages }, () =>
