@@ -140,7 +140,7 @@ export class Store {
       metrics,
       rules,
       derivations: [
-        new RecordIndexes(parts.purgesEarly),
+        new RecordIndexes(parts.hasExpiryCutOff),
         this.corruptRecords,
         size,
         this.siblings,

@@ -8,6 +8,7 @@ import { LIMITS } from '../limits.js';
 import { defaultLevelOf, levelRefusal } from '../mode-rules.js';
 import { checkLimits } from '../rate-limit.js';
 import { graceOf } from '../repair/cut-offs.js';
+import { purgePolicyOf } from '../repair/purge-policy.js';
 import { type ClusterSettings } from '../settings.js';
 import type {
   ChangeOf,
@@ -112,7 +113,7 @@ function holdOfNew({
   namespaces,
 }: ClusterMetadata): Pick<Namespace, 'cancelledRestoreMs'> {
   const running = namespaces.flatMap((one) => unfinishedRestore(one) ?? []);
-  if (running.length === 0 || settings.earlyPurgeSinceMs === undefined) return {};
+  if (running.length === 0 || !purgePolicyOf(settings).hasExpiryCutOff) return {};
   return { cancelledRestoreMs: Math.min(...running.map((one) => versionOfRestore(one).ms)) };
 }
 
@@ -152,7 +153,7 @@ export function setRestore(
   const changed = (namespace: Namespace): Namespace => {
     const next = { ...withoutCancelledRestore(namespace), restore };
     const cancelled = restore === undefined ? unfinishedRestore(namespace) : undefined;
-    if (cancelled === undefined || state.settings.earlyPurgeSinceMs === undefined) return next;
+    if (cancelled === undefined || !purgePolicyOf(state.settings).hasExpiryCutOff) return next;
     return { ...next, cancelledRestoreMs: versionOfRestore(cancelled).ms };
   };
   const released = (namespace: Namespace): Namespace =>

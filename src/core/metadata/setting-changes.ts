@@ -2,7 +2,8 @@ import { exactDuration, parseDuration } from '../../stdx/duration.js';
 import { exactSize, parseSize } from '../../stdx/size.js';
 import { badUsage, KvError } from '../errors.js';
 import { graceOf } from '../repair/cut-offs.js';
-import { forgottenAgeMs, GRACE_CHANGE_MS, forgottenAgeAt } from '../repair/forgotten-age.js';
+import { GRACE_CHANGE_MS, forgottenAgeAt } from '../repair/forgotten-age.js';
+import { purgePolicyOf } from '../repair/purge-policy.js';
 import {
   SETTING_NAMES,
   settingOf,
@@ -81,7 +82,8 @@ export function editSettings(
     throw settingRefused('hint-peer-space must not be larger than hint-space: change both');
   for (const namespace of namespaces) checkGraceOf(namespace, after, graceOf(before, namespace));
   const concernsPurges =
-    after.graceMs !== before.graceMs || forgottenAgeMs(after) !== forgottenAgeMs(before);
+    after.graceMs !== before.graceMs ||
+    purgePolicyOf(after).forgottenAgeMs !== purgePolicyOf(before).forgottenAgeMs;
   return concernsPurges ? withGraceChange(before, after, atMs) : after;
 }
 
@@ -111,7 +113,7 @@ export function checkOwnGrace(
 ): void {
   if (namespace.graceMs !== undefined) {
     parseValue('tombstone-grace', exactDuration(namespace.graceMs));
-    if (settings.earlyPurgeSinceMs === undefined)
+    if (!purgePolicyOf(settings).hasExpiryCutOff)
       throw settingRefused(
         "a namespace can have its own tombstone-grace only after the cluster's upgrade is finished",
         'kv cluster upgrade --finish',

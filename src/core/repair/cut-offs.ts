@@ -1,7 +1,7 @@
 import { watermarkLimitMs } from '../backup/restore-state.js';
 import type { Namespace } from '../metadata/cluster-metadata.js';
 import type { RecordHead } from '../version/record.js';
-import { forgottenAgeMs, graceAgeMs, purgesEarly, type AgeSettings } from './forgotten-age.js';
+import { graceAgeMs, purgePolicyOf, type AgeSettings } from './purge-policy.js';
 
 /**
  * The times up to which a slot's tombstones are purged, or 0. The higher one is the slot's purge
@@ -71,7 +71,7 @@ export function isGraceOverruled(
   settings: AgeSettings,
   namespace: Pick<Namespace, 'graceMs'>,
 ): boolean {
-  return !purgesEarly(settings) && graceOf(settings, namespace) < settings.graceMs;
+  return !purgePolicyOf(settings).isEarly && graceOf(settings, namespace) < settings.graceMs;
 }
 
 /**
@@ -82,13 +82,12 @@ export function purgeAges(
   settings: AgeSettings,
   namespace: PurgedNamespace,
 ): { readonly deletedMs: number; readonly expiredMs: number | undefined } {
-  const lowestMs = forgottenAgeMs(settings);
-  const deletedMs = Math.max(lowestMs, graceAgeMs(settings, namespace.graceMs));
-  if (settings.earlyPurgeSinceMs === undefined || namespace.mode === 'siblings')
-    return { deletedMs, expiredMs: undefined };
+  const { forgottenAgeMs, hasExpiryCutOff, isEarly } = purgePolicyOf(settings);
+  const deletedMs = Math.max(forgottenAgeMs, graceAgeMs(settings, namespace.graceMs));
+  if (!hasExpiryCutOff || namespace.mode === 'siblings') return { deletedMs, expiredMs: undefined };
   // A feed and a mirror read an expiry's version from the tombstone, even after the feed's length.
-  const isEarly = purgesEarly(settings) && namespace.changesMs === undefined;
-  return { deletedMs, expiredMs: isEarly ? lowestMs : deletedMs };
+  const keepsGrace = !isEarly || namespace.changesMs !== undefined;
+  return { deletedMs, expiredMs: keepsGrace ? deletedMs : forgottenAgeMs };
 }
 
 /** Returns the highest cut-offs that a namespace allows when a node's clocks show these times. */

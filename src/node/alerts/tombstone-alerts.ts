@@ -1,7 +1,7 @@
 import { unfinishedRestore } from '../../core/backup/restore-state.js';
 import type { ClusterMetadata, Namespace } from '../../core/metadata/cluster-metadata.js';
 import { graceOf, isGraceOverruled, purgeAges } from '../../core/repair/cut-offs.js';
-import { purgesEarly } from '../../core/repair/forgotten-age.js';
+import { purgePolicyOf } from '../../core/repair/purge-policy.js';
 import { isLate } from '../../core/repair/oldest-repair.js';
 import { storedBytes } from '../../core/ring/bytes-of-ring.js';
 import type { NodeReport, NodeView } from '../../core/views/node-views.js';
@@ -103,7 +103,7 @@ function purgeObstacle(
     };
   if (expiredMs === undefined)
     return { name: 'unfinished upgrade', remedy: 'finish it', hint: 'kv cluster upgrade' };
-  if (!purgesEarly(settings)) return TURNED_OFF;
+  if (!purgePolicyOf(settings).isEarly) return TURNED_OFF;
   if (atMs - cancelledRestoreMs < deletedMs)
     return { name: 'cancelled restore', remedy: 'wait for the grace period', hint: 'kv events' };
   if (plan !== undefined) return job('running plan');

@@ -1,7 +1,7 @@
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { settingRefused } from '../../core/metadata/setting-changes.js';
-import { purgesEarly } from '../../core/repair/forgotten-age.js';
+import { purgePolicyOf } from '../../core/repair/purge-policy.js';
 import type { ClusterSettings } from '../../core/settings.js';
 import { namesText } from '../../stdx/wording.js';
 
@@ -39,7 +39,8 @@ export function checkEarlyPurgeChange(
   away: readonly string[],
   after: ClusterSettings,
 ): void {
-  if (purgesEarly(after)) refuseAway(away, 'may hold hints that would revive expired keys');
+  if (purgePolicyOf(after).isEarly)
+    refuseAway(away, 'may hold hints that would revive expired keys');
   else if (couldPurge(view, away, view.metadata.namespaces))
     refuseAway(away, 'could go on purging early');
 }
@@ -53,7 +54,7 @@ export function notesOnWindow(
   away: readonly string[],
   { before, after }: Readonly<Record<'before' | 'after', ClusterSettings>>,
 ): readonly string[] {
-  if (!purgesEarly(after) || after.hintWindowMs <= before.hintWindowMs) return [];
+  if (!purgePolicyOf(after).isEarly || after.hintWindowMs <= before.hintWindowMs) return [];
   if (away.length === 0 || !couldPurge(view, away, view.metadata.namespaces)) return [];
   return [
     `${namesText(away)} could go on purging by the former hint-window, and then ignore hints that are older than it. After a disk fault or a move, such a hint could revive an expired key.`,

@@ -14,7 +14,7 @@ import {
 } from '../../core/metadata/setting-changes.js';
 import { wayBackNotice } from '../../core/releases.js';
 import { isGraceOverruled } from '../../core/repair/cut-offs.js';
-import { purgesEarly } from '../../core/repair/forgotten-age.js';
+import { purgePolicyOf } from '../../core/repair/purge-policy.js';
 import type { Requester } from '../../core/security/requester.js';
 import { SETTING_NAMES, settingOf, SETTINGS, type ClusterSettings } from '../../core/settings.js';
 import { unconfirmedClock, type HlcService } from '../../core/version/hlc.js';
@@ -76,7 +76,7 @@ export class SettingsAdmin {
     if (call.dryRun) {
       await this.#checkMembers(view, wanted, attempt);
       const noWayBack = wayBackNotice('metadata', minFormat, FEATURES.settings.format);
-      const isLonger = purgesEarly(wanted) && wanted.hintWindowMs > before.hintWindowMs;
+      const isLonger = purgePolicyOf(wanted).isEarly && wanted.hintWindowMs > before.hintWindowMs;
       const away = isLonger ? await this.#behind(view, attempt) : [];
       const tried = this.#viewOf(view, before, wanted);
       const notes = [...tried.notes, ...notesOnWindow(view, away, { before, after: wanted })];
@@ -140,7 +140,7 @@ export class SettingsAdmin {
     const { hlc } = this.#parts;
     // Such a change is dated.
     const dated = ['tombstone-grace', 'early-purge'];
-    if (purgesEarly(metadata.settings)) dated.push('hint-window');
+    if (purgePolicyOf(metadata.settings).isEarly) dated.push('hint-window');
     for (const name of edits.keys())
       if (dated.includes(name) && !hlc.isCompared())
         throw unconfirmedClock(`cannot change ${name}`);
@@ -152,7 +152,7 @@ export class SettingsAdmin {
     const { settings: before, namespaces, members } = view.metadata;
     const dropsHints = after.hintWindowMs < before.hintWindowMs;
     const finishes = after.earlyPurgeSinceMs !== before.earlyPurgeSinceMs;
-    const switches = purgesEarly(after) !== purgesEarly(before);
+    const switches = purgePolicyOf(after).isEarly !== purgePolicyOf(before).isEarly;
     if (!dropsHints && !finishes && !switches && after.graceMs === before.graceMs) return;
     const away = await this.#behind(view, attempt);
     if (dropsHints) refuseAway(away, 'a shorter hint-window could drop the only copy of a write');
@@ -217,8 +217,8 @@ function notesOn(
     .filter((one) => isGraceOverruled(after, one) && !isGraceOverruled(before, one))
     .map(({ name }) => name);
   return [
-    purgesEarly(before) &&
-      !purgesEarly(after) &&
+    purgePolicyOf(before).isEarly &&
+      !purgePolicyOf(after).isEarly &&
       'Values that are already purged do not come back, so versions that are too old now stay too old.',
     overruled.length > 0 &&
       `While early-purge is off, the cluster's tombstone-grace replaces the shorter one of ${namesText(overruled)}.`,

@@ -2,7 +2,7 @@ import { expected, withClause, KvError, type ReplicaReport } from '../../core/er
 import { LIMITS } from '../../core/limits.js';
 import type { DataReply } from '../../core/messages.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
-import { inFlightMs, purgesEarly } from '../../core/repair/forgotten-age.js';
+import { purgePolicyOf } from '../../core/repair/purge-policy.js';
 import { tokenOf } from '../../core/ring/token.js';
 import { encodeDataKey } from '../../core/version/data-key.js';
 import type { HlcService, VersionUse } from '../../core/version/hlc.js';
@@ -242,9 +242,9 @@ export class WriteOperation implements TimedOperation, AttemptOwner, Waiter {
   #supersedeIfTooOld({ route }: WriteAttempt): Version | undefined {
     const { settings } = route.planCache.view.metadata;
     const { version } = this.#task.request;
-    if (version === undefined || !purgesEarly(settings)) return undefined;
+    if (version === undefined) return undefined;
     const nowMs = this.context.hlc.versionMs();
-    if (nowMs - version.ms <= inFlightMs(settings)) return undefined;
+    if (nowMs - version.ms <= purgePolicyOf(settings).hintedAgeMaxMs) return undefined;
     return highestOf(Math.floor(nowMs - settings.clockSkewMaxMs));
   }
 

@@ -1,5 +1,5 @@
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
-import { purgesEarly } from '../../core/repair/forgotten-age.js';
+import { purgePolicyOf } from '../../core/repair/purge-policy.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { SLOT_SIZE } from '../../core/ring/token.js';
@@ -16,9 +16,6 @@ interface HintTraffic {
 export interface HintWaitParts extends ContextParts<'ownId' | 'clock' | 'metadata'> {
   readonly hintTraffic: HintTraffic;
 }
-
-/** With this, the default hint window allows the whole `hintWaitMs`. */
-const WAITS_PER_WINDOW = 18;
 
 /** A period in which hints for one target were on their way whenever a repair asked. */
 interface Wait {
@@ -62,10 +59,8 @@ export class HintWait {
     return nowMs - sinceMs < this.#maxWaitMs();
   }
 
-  /** A waiting repair delays the purges behind it, which are due every half hint window. */
   #maxWaitMs(): number {
     const settings = this.#parts.metadata.current()?.metadata.settings;
-    if (settings === undefined || !purgesEarly(settings)) return REPAIR_LIMITS.hintWaitMs;
-    return Math.min(REPAIR_LIMITS.hintWaitMs, settings.hintWindowMs / WAITS_PER_WINDOW);
+    return (settings === undefined ? REPAIR_LIMITS : purgePolicyOf(settings)).hintWaitMs;
   }
 }

@@ -7,7 +7,8 @@ import {
   purgeAges,
   type CutOffs,
 } from '../../core/repair/cut-offs.js';
-import { GRACE_CHANGE_MS, forgottenAgeMs, purgesEarly } from '../../core/repair/forgotten-age.js';
+import { GRACE_CHANGE_MS } from '../../core/repair/forgotten-age.js';
+import { purgePolicyOf } from '../../core/repair/purge-policy.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { HlcService } from '../../core/version/hlc.js';
 import type { ContextParts } from '../services.js';
@@ -58,7 +59,7 @@ export class PurgeSchedule {
    */
   async dueOf(group: RepairGroup): Promise<PurgeWish | undefined> {
     const state = this.#stateOf(group);
-    if (state === undefined || !purgesEarly(state.settings)) return undefined;
+    if (state === undefined || this.checkEveryMs() === undefined) return undefined;
     const { next, lowest, settings, namespace } = state;
     const ages = purgeAges(settings, namespace);
     const canStep = (kind: keyof CutOffs): boolean => {
@@ -77,14 +78,15 @@ export class PurgeSchedule {
   /** How often the cycle asks `dueOf` about a group. Undefined without the early purge. */
   checkEveryMs(): number | undefined {
     const settings = this.#parts.metadata.current()?.metadata.settings;
-    return settings && purgesEarly(settings) ? settings.hintWindowMs / 8 : undefined;
+    return settings && purgePolicyOf(settings).checkEveryMs;
   }
 
   /** Whether a setting has been shortened so recently that no repair purges by it yet. */
   awaitsShorterGrace(): boolean {
     const settings = this.#parts.metadata.current()?.metadata.settings;
     if (settings?.graceChange === undefined || !this.#parts.hlc.isCompared()) return false;
-    return forgottenAgeMs(settings) <= settings.graceChange.formerAgeMs && this.#isNew(settings);
+    const { forgottenAgeMs } = purgePolicyOf(settings);
+    return forgottenAgeMs <= settings.graceChange.formerAgeMs && this.#isNew(settings);
   }
 
   /** Returns the group's lowest cut-offs and their next values, unless they must not rise now. */

@@ -1,5 +1,5 @@
 import { expected, KvError } from '../../core/errors.js';
-import { purgesEarly } from '../../core/repair/forgotten-age.js';
+import { purgePolicyOf } from '../../core/repair/purge-policy.js';
 import type { KeyValue } from '../../core/serial/serial-messages.js';
 import {
   decodeHead,
@@ -97,9 +97,7 @@ export class Upkeep {
   /** Heads go with the watermark, so their sweep comes as often as that rises. */
   async #sweepHeadsIfDue(): Promise<void> {
     const { clock, settings } = this.#parts;
-    const { graceMs, hintWindowMs } = settings();
-    const risesMs = purgesEarly(settings()) ? hintWindowMs : graceMs;
-    const everyMs = Math.min(SERIAL_LIMITS.headSweepMs, risesMs / 2);
+    const everyMs = Math.min(SERIAL_LIMITS.headSweepMs, purgePolicyOf(settings()).riseMs / 2);
     const nowMs = clock.monotonicMs();
     if (nowMs - this.#headsSweptMs < everyMs) return;
     if (await this.#sweepHeads()) this.#headsSweptMs = nowMs;

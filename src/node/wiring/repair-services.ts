@@ -1,3 +1,4 @@
+import { purgePolicyOf } from '../../core/repair/purge-policy.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import { PACE } from '../../pacing/pace-limits.js';
 import { UpkeepPacer } from '../../pacing/upkeep-pacer.js';
@@ -53,7 +54,7 @@ export function wireRepair(
   const limit = hashTree.readLimit;
   const added = (): number => store.added.counts.tombstones;
   const purgePace = new UpkeepPacer(node, { added, ...PACE.purge });
-  const mixedUpToMs = (): number => late.settings().earlyPurgeSinceMs ?? 0;
+  const mixedUpToMs = (): number => purgePolicyOf(late.settings()).mixedUpToMs;
   const hintWait = new HintWait({
     ...node,
     hintTraffic: {

@@ -1,4 +1,4 @@
-import { forgottenAgeMs } from '../../core/repair/forgotten-age.js';
+import { purgePolicyOf } from '../../core/repair/purge-policy.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { ClusterSettings } from '../../core/settings.js';
 import type { Random } from '../../env/random.js';
@@ -54,7 +54,7 @@ export function scheduleOf(
 ): readonly ScheduledFault[] {
   if (typeof faults !== 'string') return faults;
   // Some faults outlast the earliest purge.
-  const graceMs = Math.min(settings.graceMs, forgottenAgeMs(settings));
+  const graceMs = Math.min(settings.graceMs, purgePolicyOf(settings).forgottenAgeMs);
   const random = chanceOf(seed, 'schedule');
   const durationMs = minutes * MINUTE_MS;
   return randomSchedule({ random, intensity: faults, nodes, dcs, clients, durationMs, graceMs });

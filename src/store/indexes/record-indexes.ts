@@ -14,14 +14,14 @@ import { expiredKey, expiryKey, stampValue, tombstoneKey } from './index-keys.js
  * that scans this index must check the record before acting, and remove an entry that matches none.
  */
 export class RecordIndexes implements Derivation {
-  readonly #purgesEarly: (() => boolean) | undefined;
+  readonly #hasExpiryCutOff: (() => boolean) | undefined;
 
-  constructor(purgesEarly?: () => boolean) {
-    this.#purgesEarly = purgesEarly;
+  constructor(hasExpiryCutOff?: () => boolean) {
+    this.#hasExpiryCutOff = hasExpiryCutOff;
   }
 
   derive(changes: readonly RecordChange[]): readonly BatchOperation[] {
-    const place = this.#purgesEarly?.() === true ? 'apart' : 'among-deletes';
+    const place = this.#hasExpiryCutOff?.() === true ? 'apart' : 'among-deletes';
     const operations: BatchOperation[] = [];
     for (const change of changes)
       for (const entry of entriesOfRecord(change, place)) operations.push(entry);
@@ -30,8 +30,8 @@ export class RecordIndexes implements Derivation {
 }
 
 /**
- * Where the tombstone of an expired value is listed. An early purge looks apart from the deletes,
- * and release 0.8.0 only among them. A rebuild does not know which will follow.
+ * Where the tombstone of an expired value is listed. It counts as a delete until it has its own
+ * cut-off. A rebuild does not know which will follow.
  */
 type ExpiredPlace = 'apart' | 'among-deletes' | 'both';
 

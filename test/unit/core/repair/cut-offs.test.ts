@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { DEFAULT_NAMESPACE } from '../../../../src/core/metadata/namespaces.js';
 import { asBackupParts, compareCopies } from '../../../../src/core/repair/compare-copies.js';
 import { highestCutOffs, isPurgeable, purgeAges } from '../../../../src/core/repair/cut-offs.js';
-import { forgottenAgeMs } from '../../../../src/core/repair/forgotten-age.js';
+import { purgePolicyOf } from '../../../../src/core/repair/purge-policy.js';
 import { ballotAt } from '../../../../src/core/serial/paxos-rules.js';
 import { DEFAULT_SETTINGS, NEW_CLUSTER_SETTINGS } from '../../../../src/core/settings.js';
 
@@ -63,7 +63,9 @@ describe('the age of a purge', () => {
   ] as const)('%s', (_, options, [deletedMs, expiredMs]) => {
     const namespace = { ...DEFAULT_NAMESPACE, ...options };
     expect(purgeAges(NEW_CLUSTER_SETTINGS, namespace)).toEqual({ deletedMs, expiredMs });
-    expect(forgottenAgeMs(NEW_CLUSTER_SETTINGS)).toBeLessThanOrEqual(expiredMs ?? deletedMs);
+    expect(purgePolicyOf(NEW_CLUSTER_SETTINGS).forgottenAgeMs).toBeLessThanOrEqual(
+      expiredMs ?? deletedMs,
+    );
   });
 
   it('is the grace period until the upgrade is finished', () => {

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { KvError } from '../../../../src/core/errors.js';
-import { forgottenAgeMs } from '../../../../src/core/repair/forgotten-age.js';
+import { purgePolicyOf } from '../../../../src/core/repair/purge-policy.js';
 import { REPAIR_LIMITS } from '../../../../src/core/repair/repair-limits.js';
 import { SLOT_COUNT } from '../../../../src/core/ring/token.js';
 import { DEFAULT_SETTINGS } from '../../../../src/core/settings.js';
@@ -265,7 +265,7 @@ describe('the purge watermark', () => {
   });
 
   it("is capped by each owner's own clock, and rises nowhere while one clock is unverified", async () => {
-    const oldMs = forgottenAgeMs(DEFAULT_SETTINGS);
+    const oldMs = purgePolicyOf(DEFAULT_SETTINGS).forgottenAgeMs;
     replicas.clocksMs = [oldMs + 100, oldMs + 40, undefined];
     await replicas.repair({ watermarkMs: 90 });
     expect(ALL.map((i) => replicas.watermarkOf('a', i))).toEqual([0, 0, 0]);

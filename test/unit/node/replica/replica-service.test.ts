@@ -6,7 +6,7 @@ import type {
   ReadRequest,
   WriteRequest,
 } from '../../../../src/core/messages.js';
-import { forgottenAgeMs } from '../../../../src/core/repair/forgotten-age.js';
+import { purgePolicyOf } from '../../../../src/core/repair/purge-policy.js';
 import { DEFAULT_SETTINGS } from '../../../../src/core/settings.js';
 import { encodeDataKey } from '../../../../src/core/version/data-key.js';
 import { encodeRecord } from '../../../../src/core/version/record-codec.js';
@@ -66,7 +66,7 @@ function recordOf(at: Version, value = 'v', key = 'k'): Uint8Array {
 
 describe('a write with a version as old as the tombstone purge age', () => {
   const nowMs = 20 * 24 * 3_600_000;
-  const oldest = nowMs - forgottenAgeMs(DEFAULT_SETTINGS);
+  const oldest = nowMs - purgePolicyOf(DEFAULT_SETTINGS).forgottenAgeMs;
   let knownMs: number | undefined;
 
   beforeEach(() => {
