@@ -1,6 +1,5 @@
 import { KvError } from '../core/errors.js';
 import { decodeHint, decodeHintKey } from '../core/hints/hint.js';
-import { withoutTwin } from '../core/repair/cut-offs.js';
 import type { ValuedRun } from '../core/repair/slot-map.js';
 import {
   decodeHead,
@@ -19,7 +18,8 @@ import {
   frameEntries,
   headOf,
   isDataKey,
-  namespaceOfKey,
+  readWatermarkKey,
+  type TombstoneKind,
   plainValue,
   unsealRuns,
   unsealU48,
@@ -64,9 +64,11 @@ export interface LogNotes {
    */
   readonly passedAt?: Origin | undefined;
   /** The last purge watermarks before it, by namespace. Absent if no frame came before it. */
-  readonly watermarks?: Readonly<Record<number, readonly ValuedRun[]>> | undefined;
+  readonly watermarks?: Readonly<Record<number, KindRuns>> | undefined;
   readonly corruptValues: number;
 }
+
+type KindRuns = Partial<Record<TombstoneKind, readonly ValuedRun[]>>;
 
 /** Joins the notes of two runs of one log. Each segment's first frame repeats the watermarks. */
 export function joinNotes(earlier: LogNotes, later: LogNotes): LogNotes {
@@ -95,7 +97,7 @@ export function ceilingOf(operation: FrameOperation): number | undefined {
 /** Verifies a run of one node's segments, and turns it into events for the sort. */
 export class LogReader {
   readonly #parts: LogReaderParts;
-  #watermarks: Record<number, readonly ValuedRun[]> | undefined;
+  #watermarks: Record<number, KindRuns> | undefined;
   #passedAt: Origin | undefined;
   #corruptValues = 0;
   #segment: SegmentName | undefined;
@@ -143,9 +145,9 @@ export class LogReader {
       key[1] !== WATERMARKS.gte[1]
     )
       return;
-    const namespace = namespaceOfKey(key);
-    if (this.#parts.namespaces.has(withoutTwin(namespace)))
-      (this.#watermarks ??= {})[namespace] = unsealRuns(key, value) ?? [];
+    const { namespace, kind } = readWatermarkKey(key);
+    if (this.#parts.namespaces.has(namespace))
+      ((this.#watermarks ??= {})[namespace] ??= {})[kind] = unsealRuns(key, value) ?? [];
   }
 
   #remove(key: Uint8Array, { segment, position }: Origin): void {

@@ -8,7 +8,6 @@ import type {
 import { FieldReader, FieldWriter } from '../core/fields.js';
 import { LIMITS } from '../core/limits.js';
 import type { Namespace } from '../core/metadata/cluster-metadata.js';
-import { expiredTwin } from '../core/repair/cut-offs.js';
 import { forgottenAgeAt } from '../core/repair/forgotten-age.js';
 import { SlotMap } from '../core/repair/slot-map.js';
 import { partitionOf, slotOf } from '../core/ring/token.js';
@@ -198,9 +197,11 @@ class LogMerge {
     this.#sections = new Map(options.namespaces.map(({ id }, section) => [id, section]));
     for (const { source, passedAt, watermarks = {} } of notes) {
       this.#passedAt.set(source, passedAt);
-      const maps = Object.entries(watermarks).map(
-        ([id, runs]) => [Number(id), new SlotMap(runs)] as const,
-      );
+      const maps = Object.entries(watermarks).map(([id, { deleted, expired = [] }]) => {
+        const map = new SlotMap(deleted);
+        for (const run of expired) map.raise(run, run.value);
+        return [Number(id), map] as const;
+      });
       this.#watermarks.set(source, new Map(maps));
     }
   }
@@ -281,10 +282,8 @@ class LogMerge {
     const { backup, atMs = backup.upToMs, crossesPlan = false } = this.#options;
     const { settings } = backup.metadata;
     const { writers, voters, needed } = this.#owners.of(namespace, subject.token);
-    const cutOffOf = (source: number, id: number): number =>
-      this.#watermarks.get(source)?.get(id)?.at(slotOf(subject.token)) ?? 0;
     const watermarkOf = (source: number): number =>
-      Math.max(cutOffOf(source, namespace.id), cutOffOf(source, expiredTwin(namespace.id)));
+      this.#watermarks.get(source)?.get(namespace.id)?.at(slotOf(subject.token)) ?? 0;
     const formerWatermarkOf = crossesPlan ? watermarkOf : undefined;
     const owners = writers.map((source) => ({
       source,

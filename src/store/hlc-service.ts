@@ -1,6 +1,7 @@
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
-import { graceAgeAt, type AgeSettings } from '../core/repair/forgotten-age.js';
+import { graceAgeAt } from '../core/repair/forgotten-age.js';
+import type { AgeSettings } from '../core/repair/purge-policy.js';
 import {
   Hlc,
   LOGICAL_MAX,
@@ -136,8 +137,8 @@ export class DurableHlc implements HlcService {
    *   end a lifetime are refused. So is a version for `time`, with which a write in `lww` could lose
    *   to an earlier one.
    * - Its versions stay above the purge watermarks. Those rise only in a repair among all owners
-   *   whose clocks are compared, which ends the count. A driver of release 0.8.0 does not check
-   *   that, so the count also stops once it is half the grace period behind the wall clock.
+   *   whose clocks are compared, which ends the count. As a second guard, the count
+   *   also stops once it is half the grace period behind the wall clock.
    */
   isCounting(): boolean {
     const { clock, mayCount, settings } = this.#parts;

@@ -1,4 +1,4 @@
-import { expiredTwin, isPurgeable, withoutTwin, type CutOffs } from '../core/repair/cut-offs.js';
+import { isPurgeable, type CutOffs } from '../core/repair/cut-offs.js';
 import { SlotMap, type SlotRun, type ValuedRun } from '../core/repair/slot-map.js';
 import { slotOf } from '../core/ring/token.js';
 import { namespaceOfData, tokenOfData } from '../core/version/data-key.js';
@@ -6,7 +6,8 @@ import type { BatchOperation, Storage } from '../env/storage.js';
 import { assert } from '../stdx/assert.js';
 import { getOrAdd } from '../stdx/maps.js';
 import { sealRuns, unsealRuns } from './sealed-runs.js';
-import { WATERMARKS, watermarkKey, namespaceOfKey } from './system-keys.js';
+import { WATERMARKS, watermarkKey, readWatermarkKey } from './system-keys.js';
+import { TOMBSTONE_KINDS, type TombstoneKind } from './tombstone-kinds.js';
 
 /**
  * Writes the result of `operationsNow`, which it may call more than once, and resolves when that is
@@ -14,6 +15,8 @@ import { WATERMARKS, watermarkKey, namespaceOfKey } from './system-keys.js';
  * @throws KvError KV_STORE_FAILED, KV_OVERLOADED, KV_NOT_READY
  */
 type WriteWatermarks = (operationsNow: () => readonly BatchOperation[]) => Promise<void>;
+
+type KindMaps = Partial<Record<TombstoneKind, SlotMap>>;
 
 /**
  * Tracks the two cut-offs of each slot of each namespace. The higher one is its watermark: this
@@ -24,11 +27,11 @@ type WriteWatermarks = (operationsNow: () => readonly BatchOperation[]) => Promi
  * corrupt slots use it.
  */
 export class PurgeWatermarks {
-  /** The delete cut-offs by namespace, and the expiry cut-offs by its `expiredTwin`. */
-  readonly #watermarks: Map<number, SlotMap>;
+  /** By namespace. */
+  readonly #watermarks: Map<number, KindMaps>;
   #write: WriteWatermarks | undefined;
 
-  private constructor(watermarks: Map<number, SlotMap>) {
+  private constructor(watermarks: Map<number, KindMaps>) {
     this.#watermarks = watermarks;
   }
 
@@ -37,17 +40,16 @@ export class PurgeWatermarks {
     storage: Storage,
     onDamage: (namespace: number) => void,
   ): Promise<PurgeWatermarks> {
-    const watermarks = new Map<number, SlotMap>();
+    const watermarks = new Map<number, KindMaps>();
     const damaged: number[] = [];
     for await (const { key, value } of storage.iterate(WATERMARKS)) {
-      const namespace = namespaceOfKey(key);
+      const { namespace, kind } = readWatermarkKey(key);
       const runs = unsealRuns(key, value);
-      if (runs === undefined) damaged.push(withoutTwin(namespace));
-      else watermarks.set(namespace, new SlotMap(runs));
+      if (runs === undefined) damaged.push(namespace);
+      else getOrAdd(watermarks, namespace, (): KindMaps => ({}))[kind] = new SlotMap(runs);
     }
     for (const namespace of new Set(damaged)) {
       watermarks.delete(namespace);
-      watermarks.delete(expiredTwin(namespace));
       onDamage(namespace);
     }
     return new PurgeWatermarks(watermarks);
@@ -65,26 +67,27 @@ export class PurgeWatermarks {
   }
 
   ofSlot(namespace: number, slot: number): number {
-    return Math.max(this.#at(namespace, slot), this.#at(expiredTwin(namespace), slot));
+    const maps = this.#watermarks.get(namespace);
+    return Math.max(maps?.deleted?.at(slot) ?? 0, maps?.expired?.at(slot) ?? 0);
   }
 
   /** Whether a record must read the same as none, because it may have been purged. */
   isPurgeable(dataKey: Uint8Array, record: Parameters<typeof isPurgeable>[0]): boolean {
     if (!record.tombstone && record.expiresAtMs === undefined) return false;
-    const namespace = namespaceOfData(dataKey);
+    const maps = this.#watermarks.get(namespaceOfData(dataKey));
     const slot = slotOf(tokenOfData(dataKey));
-    const expiredMs = this.#at(expiredTwin(namespace), slot);
-    return isPurgeable(record, { deletedMs: this.#at(namespace, slot), expiredMs });
+    const expiredMs = maps?.expired?.at(slot) ?? 0;
+    return isPurgeable(record, { deletedMs: maps?.deleted?.at(slot) ?? 0, expiredMs });
   }
 
   /** Returns the delete cut-offs of a run of slots, including zeros. */
   within(namespace: number, run: SlotRun): readonly ValuedRun[] {
-    return this.#watermarks.get(namespace)?.within(run) ?? [{ ...run, value: 0 }];
+    return this.#watermarks.get(namespace)?.deleted?.within(run) ?? [{ ...run, value: 0 }];
   }
 
   /** Like `within`, for the expiry cut-offs. */
   expiredWithin(namespace: number, run: SlotRun): readonly ValuedRun[] {
-    return this.within(expiredTwin(namespace), run);
+    return this.#watermarks.get(namespace)?.expired?.within(run) ?? [{ ...run, value: 0 }];
   }
 
   /** Like `within`, for both cut-offs. */
@@ -108,8 +111,9 @@ export class PurgeWatermarks {
     runs: readonly SlotRun[],
     { deletedMs, expiredMs = 0 }: Pick<CutOffs, 'deletedMs'> & Partial<CutOffs>,
   ): Promise<void> {
-    this.#raise(namespace, runs, deletedMs);
-    if (expiredMs > 0) this.#raise(expiredTwin(namespace), runs, expiredMs);
+    const maps = getOrAdd(this.#watermarks, namespace, (): KindMaps => ({}));
+    raiseAll((maps.deleted ??= new SlotMap()), runs, deletedMs);
+    if (expiredMs > 0) raiseAll((maps.expired ??= new SlotMap()), runs, expiredMs);
     await this.#store(namespace);
   }
 
@@ -140,23 +144,10 @@ export class PurgeWatermarks {
     await this.#store(namespace);
   }
 
-  #at(id: number, slot: number): number {
-    return this.#watermarks.get(id)?.at(slot) ?? 0;
-  }
-
-  #raise(id: number, runs: readonly SlotRun[], ms: number): void {
-    const map = getOrAdd(this.#watermarks, id, () => new SlotMap());
-    for (const run of runs) {
-      const lowestMs = Math.max(map.lowest(run), ms);
-      map.raise(run, ms);
-      assert(map.lowest(run) === lowestMs, 'a purge watermark rises to the confirmed time only');
-    }
-  }
-
   #mapsOf(namespace: number): readonly { readonly key: Uint8Array; readonly map: SlotMap }[] {
-    return [namespace, expiredTwin(namespace)].flatMap((id) => {
-      const map = this.#watermarks.get(id);
-      return map === undefined ? [] : [{ key: watermarkKey(id), map }];
+    return TOMBSTONE_KINDS.flatMap((kind) => {
+      const map = this.#watermarks.get(namespace)?.[kind];
+      return map === undefined ? [] : [{ key: watermarkKey(namespace, kind), map }];
     });
   }
 
@@ -169,5 +160,13 @@ export class PurgeWatermarks {
         value: sealRuns(key, map.runs()),
       })),
     );
+  }
+}
+
+function raiseAll(map: SlotMap, runs: readonly SlotRun[], ms: number): void {
+  for (const run of runs) {
+    const lowestMs = Math.max(map.lowest(run), ms);
+    map.raise(run, ms);
+    assert(map.lowest(run) === lowestMs, 'a purge watermark rises to the confirmed time only');
   }
 }

@@ -1,6 +1,7 @@
 import { readU32be, readU48be, writeU32be, writeU48be } from '../stdx/bytes.js';
 import { crc32c } from '../stdx/crc32c.js';
 import { ownBytes } from '../stdx/transient-bytes.js';
+import { decodeKindId, encodeKindId, type TombstoneKind } from './tombstone-kinds.js';
 
 const PREFIX = 0x6d;
 const MARKER = 0x62;
@@ -96,9 +97,14 @@ export function numberOfRepairJob(key: Uint8Array): number {
   return readU32be(key, 2);
 }
 
-/** The key of a namespace's purge watermarks: `m | f | namespace u32be`. */
-export function watermarkKey(namespace: number): Uint8Array {
-  return keyOfNumber(WATERMARKS.gte, namespace);
+/** The key of a namespace's cut-offs of one kind: `m | f | kind and namespace u32be`. */
+export function watermarkKey(namespace: number, kind: TombstoneKind = 'deleted'): Uint8Array {
+  return keyOfNumber(WATERMARKS.gte, encodeKindId(namespace, kind));
+}
+
+/** Reverses `watermarkKey`. */
+export function readWatermarkKey(key: Uint8Array): ReturnType<typeof decodeKindId> {
+  return decodeKindId(namespaceOfKey(key));
 }
 
 /** The key of a namespace's repair times: `m | t | namespace u32be`. */

@@ -16,21 +16,6 @@ export interface CutOffs {
 
 export const NO_CUT_OFFS: CutOffs = { deletedMs: 0, expiredMs: 0 };
 
-const TWIN = 2 ** 31;
-
-/**
- * Expired values have their cut-offs and index entries under this id, apart from the namespace's
- * deletes. No namespace has it, because an id is an epoch.
- */
-export function expiredTwin(namespace: number): number {
-  return namespace + TWIN;
-}
-
-/** Returns the namespace of an id that may be an `expiredTwin`. */
-export function withoutTwin(id: number): number {
-  return id % TWIN;
-}
-
 /** Returns the time from which an expired value's age counts. */
 export function endedMs({
   version,

@@ -1,5 +1,4 @@
 import { KvError } from '../../core/errors.js';
-import { expiredTwin } from '../../core/repair/cut-offs.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { RepairRequestBody } from '../../core/repair/repair-messages.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
@@ -14,7 +13,7 @@ import {
   takeEntries,
   type ReadLimit,
 } from '../../store/api/access.js';
-import { tombstoneKey } from '../../store/api/format.js';
+import { tombstoneKey, type TombstoneKind } from '../../store/api/format.js';
 import { tokensOf } from './repair-groups.js';
 import type { RepairStore } from './repair-store.js';
 
@@ -81,9 +80,9 @@ export class PurgeRuns {
     const isPurgeable = store.watermarks.isPurgeable.bind(store.watermarks);
     const parts = { store, clock, pace, limit: this.#readLimit(), onPage, isPurgeable };
     let dropped = 0;
-    for (const { index, runs } of this.#scopesOf(namespace, request))
-      for await (const run of runsWithTombstones(store, index, runs)) {
-        const scope = { namespace: index, range: tokensOf(run), upToMs: run.value };
+    for (const { kind, runs } of this.#scopesOf(namespace, request))
+      for await (const run of runsWithTombstones(store, { namespace, kind }, runs)) {
+        const scope = { namespace, kind, range: tokensOf(run), upToMs: run.value };
         const done = await purgeTombstones(parts, { from: request.after, ...scope }, timeUp);
         // Fail, or the driver would assume that the remaining tombstones were purged.
         if (this.#stopping.aborted) throw new KvError('KV_NOT_READY', 'the node is stopping');
@@ -97,14 +96,14 @@ export class PurgeRuns {
   #scopesOf(namespace: number, { watermarks, onlyExpired = false }: PurgeRequest) {
     const { store, mixedUpToMs } = this.#parts;
     const own = watermarks.flatMap((run) => store.watermarks.cutOffsWithin(namespace, run));
-    const scopeOf = (index: number, maxExpiredMs: number) => {
+    const scopeOf = (kind: TombstoneKind, maxExpiredMs: number) => {
       const runs = own.map(({ from, to, deletedMs, expiredMs }) => {
         return { from, to, value: Math.max(deletedMs, Math.min(expiredMs, maxExpiredMs)) };
       });
-      return { index, runs: runs.filter(({ value }) => value > 0) };
+      return { kind, runs: runs.filter(({ value }) => value > 0) };
     };
-    const expired = scopeOf(expiredTwin(namespace), Infinity);
-    return onlyExpired ? [expired] : [scopeOf(namespace, mixedUpToMs?.() ?? 0), expired];
+    const expired = scopeOf('expired', Infinity);
+    return onlyExpired ? [expired] : [scopeOf('deleted', mixedUpToMs?.() ?? 0), expired];
   }
 
   /** A purge that has fallen far behind the writes no longer waits for repair's read limit. */
@@ -130,7 +129,7 @@ export class PurgeRuns {
  */
 export async function* runsWithTombstones<Run extends SlotRun>(
   store: Pick<RepairStore, 'scan'>,
-  namespace: number,
+  { namespace, kind }: { readonly namespace: number; readonly kind: TombstoneKind },
   runs: readonly Run[],
 ): AsyncGenerator<Run, void, undefined> {
   const end = runs.reduce((max, { to }) => Math.max(max, to), 0);
@@ -138,7 +137,7 @@ export async function* runsWithTombstones<Run extends SlotRun>(
   for (const run of runs) {
     if (run.from < empty.from || run.from >= empty.to) {
       const { gte, lt } = dataOfSlots(namespace, { from: run.from, to: end });
-      const range = { gte: tombstoneKey(gte), lt: tombstoneKey(lt), limit: 1 };
+      const range = { gte: tombstoneKey(gte, kind), lt: tombstoneKey(lt, kind), limit: 1 };
       const [next] = await takeEntries(store, range);
       empty = {
         from: run.from,

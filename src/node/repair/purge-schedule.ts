@@ -1,6 +1,5 @@
 import type { ClusterMetadata, Namespace } from '../../core/metadata/cluster-metadata.js';
 import {
-  expiredTwin,
   graceOf,
   highestCutOffs,
   NO_CUT_OFFS,
@@ -11,6 +10,7 @@ import { GRACE_CHANGE_MS } from '../../core/repair/forgotten-age.js';
 import { purgePolicyOf } from '../../core/repair/purge-policy.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { HlcService } from '../../core/version/hlc.js';
+import type { TombstoneKind } from '../../store/api/format.js';
 import type { ContextParts } from '../services.js';
 import { runsWithTombstones } from './purge-run.js';
 import type { RepairGroup } from './repair-groups.js';
@@ -66,10 +66,9 @@ export class PurgeSchedule {
       const stepMs = Math.max(settings.hintWindowMs / 2, (ages[kind] ?? Infinity) / 10);
       return next[kind] - lowest[kind] >= Math.min(stepMs, REPAIR_LIMITS.cycleMs);
     };
-    const hasExpired = (): Promise<boolean> =>
-      this.#hasEntries(expiredTwin(group.namespace), group);
+    const hasExpired = (): Promise<boolean> => this.#hasEntries('expired', group);
     if (canStep('deletedMs')) {
-      const hasAny = (await this.#hasEntries(group.namespace, group)) || (await hasExpired());
+      const hasAny = (await this.#hasEntries('deleted', group)) || (await hasExpired());
       return hasAny ? { isRequested: true } : undefined;
     }
     return canStep('expiredMs') && (await hasExpired()) ? { onlyExpired: true } : undefined;
@@ -127,7 +126,8 @@ export class PurgeSchedule {
     return this.#parts.hlc.versionMs() < graceChange.atMs + GRACE_CHANGE_MS;
   }
 
-  async #hasEntries(index: number, { runs }: RepairGroup): Promise<boolean> {
-    return (await runsWithTombstones(this.#parts.store, index, runs).next()).done !== true;
+  async #hasEntries(kind: TombstoneKind, { namespace, runs }: RepairGroup): Promise<boolean> {
+    const found = runsWithTombstones(this.#parts.store, { namespace, kind }, runs);
+    return (await found.next()).done !== true;
   }
 }

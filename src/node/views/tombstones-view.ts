@@ -2,7 +2,7 @@ import { leavesIn } from '../../core/hash-tree/leaf-runs.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { userNamespaces } from '../../core/metadata/restart-lease.js';
-import { expiredTwin, graceOf, isGraceOverruled, purgeAges } from '../../core/repair/cut-offs.js';
+import { graceOf, isGraceOverruled, purgeAges } from '../../core/repair/cut-offs.js';
 import { SLOT_SIZE } from '../../core/ring/token.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
 import type {
@@ -14,6 +14,7 @@ import type { TombstoneUsage } from '../../core/views/usage-views.js';
 import { PACE } from '../../pacing/pace-limits.js';
 import { Pacer } from '../../pacing/pacer.js';
 import { countTombstones, type Store, type TombstoneCount } from '../../store/api/access.js';
+import type { TombstoneKind } from '../../store/api/format.js';
 import { repairGroups, type RepairGroup } from '../repair/repair-groups.js';
 import { tombstoneUsage } from '../reports/usage-view.js';
 import type { ContextParts } from '../services.js';
@@ -61,8 +62,8 @@ async function ofNamespace(
 ): Promise<NamespaceTombstones> {
   const groups = repairGroups(view, namespace, { owner: parts.ownId });
   const [deletes, expired] = await Promise.all([
-    search(parts, namespace.id),
-    search(parts, expiredTwin(namespace.id)),
+    search(parts, namespace.id, 'deleted'),
+    search(parts, namespace.id, 'expired'),
   ]);
   const { settings } = view.metadata;
   const ages = purgeAges(settings, namespace);
@@ -94,12 +95,13 @@ async function ofNamespace(
 async function search(
   { clock, background, store }: TombstonesViewParts,
   namespace: number,
+  kind: TombstoneKind,
 ): Promise<TombstoneCount> {
   const abort = new AbortController();
   const timer = clock.after(STORE_LIMITS.tombstoneCountMs, () => {
     abort.abort();
   });
-  const scope = { namespace, range: { start: 0, end: 0 } };
+  const scope = { namespace, kind, range: { start: 0, end: 0 } };
   const counted = await countTombstones(
     { store, pace: new Pacer({ clock, background }, PACE.tombstoneCount) },
     scope,

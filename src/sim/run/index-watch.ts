@@ -3,7 +3,6 @@ import { DATA_KEYS } from '../../core/version/data-key.js';
 import { decodeRecord, type DecodedRecord } from '../../core/version/record-codec.js';
 import { equalBytes, toHex } from '../../stdx/bytes.js';
 import {
-  expiredKey,
   isExpiredValue,
   expiryKey,
   readTombstoneKey,
@@ -57,7 +56,7 @@ function firstWrong(disk: MemoryDisk): string | undefined {
       return `has no expiry index entry for ${toHex(dataKey)}`;
     const isListedApart = has(
       disk,
-      expiredKey(dataKey),
+      tombstoneKey(dataKey, 'expired'),
       stampValue({ ms: endedMs(copy), logical: 0 }),
     );
     const isListed = has(disk, tombstoneKey(dataKey), stampValue(copy.version));

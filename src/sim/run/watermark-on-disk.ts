@@ -1,4 +1,3 @@
-import { expiredTwin } from '../../core/repair/cut-offs.js';
 import { SlotMap } from '../../core/repair/slot-map.js';
 import { slotOf } from '../../core/ring/token.js';
 import { decodeDataKey } from '../../core/version/data-key.js';
@@ -26,8 +25,5 @@ export function watermarkOnDisk(disk: MemoryDisk, dataKey: Uint8Array): number {
   const { namespace, token } = decodeDataKey(dataKey);
   const cutOffOf = (key: Uint8Array): number =>
     watermarksIn(key, disk.valueOf(SHARD_FOLDER, key)).at(slotOf(token));
-  return Math.max(
-    cutOffOf(watermarkKey(namespace)),
-    cutOffOf(watermarkKey(expiredTwin(namespace))),
-  );
+  return Math.max(cutOffOf(watermarkKey(namespace)), cutOffOf(watermarkKey(namespace, 'expired')));
 }

@@ -1,4 +1,4 @@
-import { endedMs, withoutTwin } from '../../core/repair/cut-offs.js';
+import { endedMs } from '../../core/repair/cut-offs.js';
 import { DATA_KEYS, decodeDataKey } from '../../core/version/data-key.js';
 import { decodeRecord } from '../../core/version/record-codec.js';
 import type { StoredRecord } from '../../core/version/record.js';
@@ -8,7 +8,7 @@ import type { BatchOperation, RecordStorage } from '../../env/storage.js';
 import { utf8Decode } from '../../stdx/bytes.js';
 import {
   isExpiredValue,
-  namespaceOfKey,
+  readWatermarkKey,
   SHARD_FOLDER,
   WATERMARKS,
 } from '../../store/api/format.js';
@@ -99,8 +99,7 @@ export class WatermarkWatch {
     const before = watermarksIn(key, disk.valueOf(SHARD_FOLDER, key));
     const runs = watermarksIn(key, value).runs();
     if (runs.some((run) => run.value > before.lowest(run))) this.#counts.rises += 1;
-    const id = namespaceOfKey(key);
-    const maxMs = this.#purgeableMs(id !== withoutTwin(id));
+    const maxMs = this.#purgeableMs(readWatermarkKey(key).kind === 'expired');
     const high = runs.find((run) => run.value > maxMs);
     if (high === undefined) return;
     const aboveMs = Math.round(high.value - maxMs);

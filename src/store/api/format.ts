@@ -9,7 +9,6 @@ export {
 } from '../format.js';
 export { slotIdOf } from '../hash-tree/tree-keys.js';
 export {
-  expiredKey,
   expiryKey,
   readTombstoneKey,
   stampValue,
@@ -57,6 +56,7 @@ export {
   LEAD_KEY,
   LOSS_KEY,
   namespaceOfKey,
+  readWatermarkKey,
   numberOfRepairJob,
   PLAN_PROGRESS_KEY,
   REPAIR_JOBS,
@@ -70,3 +70,4 @@ export {
   watermarkKey,
   WATERMARKS,
 } from '../system-keys.js';
+export { TOMBSTONE_KINDS, type TombstoneKind } from '../tombstone-kinds.js';

@@ -1,5 +1,4 @@
 import { KvError } from '../../core/errors.js';
-import { expiredTwin } from '../../core/repair/cut-offs.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { decodeStateKey, STATE_KIND, stateOfSlots } from '../../core/serial/state-format.js';
 import { tokenOfData } from '../../core/version/data-key.js';
@@ -22,6 +21,7 @@ import {
 } from '../background-store.js';
 import { dataOfSlots } from '../data-range.js';
 import { readTombstoneKey, tombstoneKey } from '../indexes/index-keys.js';
+import { TOMBSTONE_KINDS, type TombstoneKind } from '../tombstone-kinds.js';
 import type { ApplyOutcome } from '../mutation.js';
 import type { Store } from '../store.js';
 import { pageOf, walk, type Walk } from '../walk.js';
@@ -139,8 +139,8 @@ export async function removeOrphanedEntries(
   request: RemovalRequest,
   signal: AbortSignal,
 ): Promise<void> {
-  const scans = [request.namespace, expiredTwin(request.namespace)].flatMap((namespace) =>
-    request.runs.map((run) => tombstoneEntriesOf(parts, { ...request, namespace }, run)),
+  const scans = TOMBSTONE_KINDS.flatMap((kind) =>
+    request.runs.map((run) => tombstoneEntriesOf(parts, request, { kind, ...run })),
   );
   await removeEach(parts, scans, signal);
 }
@@ -148,11 +148,11 @@ export async function removeOrphanedEntries(
 function tombstoneEntriesOf(
   parts: RemovalParts,
   { namespace, refuses }: RemovalRequest,
-  run: SlotRun,
+  { kind, ...run }: SlotRun & { readonly kind: TombstoneKind },
 ): Scan {
   const { store } = parts;
   const { gte, lt } = dataOfSlots(namespace, run);
-  return keyByKey(store, { gte: tombstoneKey(gte), lt: tombstoneKey(lt) }, (key) => {
+  return keyByKey(store, { gte: tombstoneKey(gte, kind), lt: tombstoneKey(lt, kind) }, (key) => {
     const token = tokenOfData(key);
     const deadlineMs = backgroundDeadline(parts);
     const about = { deadlineMs, refuses: refuses && (() => refuses(token)) };

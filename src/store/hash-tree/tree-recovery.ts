@@ -1,5 +1,6 @@
 import { DATA_KEYS } from '../../core/version/data-key.js';
 import type { Storage } from '../../env/storage.js';
+import { isEmpty } from '../is-empty.js';
 import { unseal } from '../system-keys.js';
 import { decodeDelta } from './tree-delta.js';
 import * as keys from './tree-keys.js';
@@ -33,7 +34,7 @@ export async function recoverTree(parts: TreePagesParts, last: number): Promise<
 async function readState(storage: Storage, since: number): Promise<FoundTree | 'damaged'> {
   const stored = await storage.get(keys.STATE_KEY);
   if (stored === undefined) {
-    const state = { since, next: (await isEmpty(storage)) ? Infinity : 0 };
+    const state = { since, next: (await isEmpty(storage, DATA_KEYS)) ? Infinity : 0 };
     return { state, isNew: true, unknown: [] };
   }
   const state: TreeState | undefined = decodeState(stored);
@@ -42,11 +43,6 @@ async function readState(storage: Storage, since: number): Promise<FoundTree | '
   for await (const { key } of storage.iterate(keys.UNKNOWN_PAGES))
     if (keys.pageIdOfKey(key) < state.next) unknown.push(keys.pageIdOfKey(key));
   return { state, isNew: false, unknown };
-}
-
-async function isEmpty(storage: Storage): Promise<boolean> {
-  for await (const { key } of storage.iterate({ ...DATA_KEYS, limit: 1 })) return key.length === 0;
-  return true;
 }
 
 /** Applies each delta to the pages that are older than it. Returns false if a delta is damaged. */

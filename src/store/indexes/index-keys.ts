@@ -1,4 +1,3 @@
-import { expiredTwin, withoutTwin } from '../../core/repair/cut-offs.js';
 import { namespaceOfData, DATA_KEY_HEADER, DATA_PREFIX } from '../../core/version/data-key.js';
 import type { Stamp } from '../../core/version/version.js';
 import {
@@ -10,6 +9,7 @@ import {
   writeU32be,
   writeU48be,
 } from '../../stdx/bytes.js';
+import { decodeKindId, encodeKindId, type TombstoneKind } from '../tombstone-kinds.js';
 
 /** Key prefixes of the expiry index and the tombstone index. */
 const EXPIRY_PREFIX = 0x78;
@@ -56,15 +56,10 @@ export function readExpiryKey(key: Uint8Array): ExpiryEntry | undefined {
   return { expiresAtMs: readU48be(key, 1), dataKey };
 }
 
-/** Encodes `t | data key after its first byte`, so that a token range is one scan. */
-export function tombstoneKey(dataKey: Uint8Array): Uint8Array {
-  return withPrefix(dataKey, TOMBSTONE_PREFIX);
-}
-
-/** Like `tombstoneKey`, in the part of the index that lists expired values apart from deletes. */
-export function expiredKey(dataKey: Uint8Array): Uint8Array {
-  const key = tombstoneKey(dataKey);
-  writeU32be(key, 1, expiredTwin(namespaceOfData(dataKey)));
+/** Encodes `t | data key after its first byte`, so that a token range is one scan for each kind. */
+export function tombstoneKey(dataKey: Uint8Array, kind: TombstoneKind = 'deleted'): Uint8Array {
+  const key = withPrefix(dataKey, TOMBSTONE_PREFIX);
+  writeU32be(key, 1, encodeKindId(namespaceOfData(dataKey), kind));
   return key;
 }
 
@@ -72,7 +67,7 @@ export function expiredKey(dataKey: Uint8Array): Uint8Array {
 export function readTombstoneKey(key: Uint8Array): Uint8Array | undefined {
   const dataKey = withPrefix(key, DATA_PREFIX);
   if (key[0] !== TOMBSTONE_PREFIX || !isDataKey(dataKey)) return undefined;
-  writeU32be(dataKey, 1, withoutTwin(namespaceOfData(dataKey)));
+  writeU32be(dataKey, 1, decodeKindId(namespaceOfData(dataKey)).namespace);
   return dataKey;
 }
 

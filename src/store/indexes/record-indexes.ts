@@ -3,7 +3,7 @@ import { isSetRecord, type DecodedHead } from '../../core/version/record-codec.j
 import type { RecordHead } from '../../core/version/record.js';
 import type { BatchOperation } from '../../env/storage.js';
 import type { Derivation, RecordChange } from '../record-change.js';
-import { expiredKey, expiryKey, stampValue, tombstoneKey } from './index-keys.js';
+import { expiryKey, stampValue, tombstoneKey } from './index-keys.js';
 
 /**
  * Maintains the expiry and tombstone indexes in the same batches as the records. The expiry index
@@ -57,9 +57,9 @@ export function entriesOfRecord(
   else if (mayBeTombstone(before)) operations.push({ type: 'del', key: tombstoneKey(dataKey) });
   if (isApart) {
     const value = stampValue({ ms: endedMs(after), logical: 0 });
-    operations.push({ type: 'put', key: expiredKey(dataKey), value });
+    operations.push({ type: 'put', key: tombstoneKey(dataKey, 'expired'), value });
   } else if (typeof before === 'object' ? isExpiredValue(before) : before !== undefined)
-    operations.push({ type: 'del', key: expiredKey(dataKey) });
+    operations.push({ type: 'del', key: tombstoneKey(dataKey, 'expired') });
   return operations;
 }
 

@@ -2,6 +2,7 @@ import { KvError } from '../../core/errors.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { KeyBounds, LogFolder, Storage, StorageOptions } from '../../env/storage.js';
 import { StoreDamage } from '../../env/store-damage.js';
+import { isEmpty } from '../is-empty.js';
 import { sealU48, unsealU48 } from '../system-keys.js';
 import { applyOperation } from './apply-operation.js';
 import { CarriedKeys } from './carried-keys.js';
@@ -121,7 +122,7 @@ async function openFolders(parts: OpenLogParts, folders: OpenFolders): Promise<L
   if ((sealed !== undefined || parts.lost !== undefined) && parts.acceptsLoss !== true)
     throw new IndexDamage('The log position stored in the index is damaged');
   if (await hasFrames(segments)) return await rebuild(parts, folders);
-  if (parts.acceptsLoss !== true && !(await isEmpty(index)))
+  if (parts.acceptsLoss !== true && !(await isEmpty(index, STORE_KEYS)))
     throw new StoreDamage('The log is missing');
   return await beginLog(parts, folders);
 }
@@ -148,17 +149,12 @@ async function hasFrames(segments: SegmentFiles): Promise<boolean> {
   return false;
 }
 
-async function isEmpty(index: Storage): Promise<boolean> {
-  for await (const { key } of index.iterate({ ...STORE_KEYS, limit: 1 })) return key.length === 0;
-  return true;
-}
-
 /** Creates the first segment for a store that has no log. */
 async function beginLog(parts: OpenLogParts, folders: OpenFolders): Promise<LogStorage> {
   const { index, segments } = folders;
   await segments.keepHolds(0);
   for (const number of [...segments.lengths.keys()]) await segments.remove(number);
-  const isWhole = await isEmpty(index);
+  const isWhole = await isEmpty(index, STORE_KEYS);
   const id = await createSegment({ files: segments.files, random: parts.env.random }, 1);
   const table = new SegmentTable();
   table.add(id, SEGMENT_HEADER);

@@ -10,6 +10,7 @@ import type {
   Storage,
 } from '../../../env/storage.js';
 import { copyBytes } from '../../../stdx/bytes.js';
+import { isEmpty } from '../../is-empty.js';
 import type { CarriedKeys } from '../carried-keys.js';
 import { DroppedNamespaces } from '../dropped-namespaces.js';
 import type { FrameOperation } from '../frame.js';
@@ -95,7 +96,7 @@ export class RangeRemovals implements LogRemovals {
     }
     // The index has every frame of the earlier segments, and records only move to later ones.
     const below = log.end.segment;
-    for (const range of ranges) if (!(await this.#isEmpty(range))) return;
+    for (const range of ranges) if (!(await isEmpty(this.#parts.index, range))) return;
     if (group === 'unowned') this.#emptied.set(namespace, { ranges: new KeyRanges(ranges), below });
     else await write([this.dropped.mark(namespace, below)]);
   }
@@ -182,11 +183,5 @@ export class RangeRemovals implements LogRemovals {
     const { limits, isShort } = this.#parts;
     const minBytes = isShort() ? 0 : MIN_SEGMENTS * limits.segmentBytes.min;
     return this.garbage.isCollecting || this.garbage.bytes + moreBytes >= minBytes;
-  }
-
-  async #isEmpty({ gte, lt }: KeyBounds): Promise<boolean> {
-    for await (const { key } of this.#parts.index.iterate({ gte, lt, limit: 1 }))
-      return key.length === 0;
-    return true;
   }
 }

@@ -3,6 +3,7 @@ import { StoreDamage } from '../../../env/store-damage.js';
 import { compareBytes, concatBytes, fromHex, toHex } from '../../../stdx/bytes.js';
 import { ItemBuffer } from '../../../stdx/sort/item-buffer.js';
 import { RunMerge, type RunCursor } from '../../../stdx/sort/run-merge.js';
+import { isEmpty } from '../../is-empty.js';
 import { applyOperation } from '../apply-operation.js';
 import type { DroppedNamespaces } from '../dropped-namespaces.js';
 import { DirectoryCursor, type Frame, type FrameEntry, type Origin } from '../frame.js';
@@ -247,10 +248,7 @@ class Rebuild {
   }
 
   async #isIndexEmpty(): Promise<boolean> {
-    if (this.#plan.lost !== undefined) return false;
-    for await (const { key } of this.#parts.index.iterate({ ...STORE_KEYS, limit: 1 }))
-      return key.length === 0;
-    return true;
+    return this.#plan.lost === undefined && (await isEmpty(this.#parts.index, STORE_KEYS));
   }
 
   /** Merges the runs or, if there are none, the buffer. */
