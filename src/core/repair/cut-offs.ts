@@ -75,6 +75,17 @@ export function purgeAges(
   return { deletedMs, expiredMs: keepsGrace ? deletedMs : forgottenAgeMs };
 }
 
+/** Returns the highest cut-offs that a slot can have, for a reader that knows only its watermark. */
+export function cutOffsBelow(
+  settings: AgeSettings,
+  namespace: Pick<Namespace, 'graceMs'>,
+  { watermarkMs, nowMs }: { readonly watermarkMs: number; readonly nowMs: number },
+): CutOffs {
+  if (!purgePolicyOf(settings).hasExpiryCutOff) return { deletedMs: watermarkMs, expiredMs: 0 };
+  const deletedMs = Math.min(watermarkMs, nowMs - graceOf(settings, namespace));
+  return { deletedMs, expiredMs: watermarkMs };
+}
+
 /** Returns the highest cut-offs that a namespace allows when a node's clocks show these times. */
 export function highestCutOffs(
   settings: AgeSettings,

@@ -1,6 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { isPurgeable } from '../../core/repair/cut-offs.js';
+import { isPurgeable, type CutOffs } from '../../core/repair/cut-offs.js';
 import {
   ballotAt,
   EXPIRY_WRITER,
@@ -86,8 +86,8 @@ export type Effect =
 export interface DraftBasis {
   readonly address: PartitionAddress;
   readonly defaultTtlMs: number | undefined;
-  /** The grace period, if the watermark is ahead of it because expired values are purged early. */
-  readonly keepsDeletesMs?: number | undefined;
+  /** What some replica may have purged. */
+  readonly purged: CutOffs;
   readonly keys: readonly Uint8Array[];
   readonly range?: PartitionRange | undefined;
   readonly states: readonly (PartitionState | undefined)[];
@@ -328,12 +328,7 @@ export class Draft {
   #tombstoneOf(key: Uint8Array): Version | undefined {
     const record = this.recordOf(key);
     if (record === undefined) return undefined;
-    const { quorumState, nowMs, keepsDeletesMs } = this.#basis;
-    const { watermarkMs } = quorumState;
-    const purged =
-      keepsDeletesMs === undefined
-        ? { deletedMs: watermarkMs, expiredMs: 0 }
-        : { deletedMs: Math.min(watermarkMs, nowMs - keepsDeletesMs), expiredMs: watermarkMs };
+    const { purged } = this.#basis;
     const { version, expiresAtMs } = record;
     return isPurgeable({ version, expiresAtMs, tombstone: true }, purged) ? undefined : version;
   }

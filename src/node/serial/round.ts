@@ -3,7 +3,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { DataReply } from '../../core/messages.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { isDeclaredDead } from '../../core/rebalance/forgotten.js';
-import { graceOf } from '../../core/repair/cut-offs.js';
+import { cutOffsBelow } from '../../core/repair/cut-offs.js';
 import {
   proposalBytes,
   type OpenProposal,
@@ -13,6 +13,7 @@ import {
   type Proposal,
 } from '../../core/serial/serial-messages.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
+import { DEFAULT_SETTINGS } from '../../core/settings.js';
 import { versionOfRecord } from '../../core/version/record-codec.js';
 import type { Version } from '../../core/version/version.js';
 import { assert } from '../../stdx/assert.js';
@@ -248,21 +249,20 @@ export class Round implements BallotVoters {
     const states = statesOf(this.poll);
     const quorumState = quorumStateOf(states, this.voters.isQuorum);
     const { hlc, expiry, metadata } = this.context;
-    const settings = metadata.current()?.metadata.settings;
+    const settings = metadata.current()?.metadata.settings ?? DEFAULT_SETTINGS;
     if (quorumState.version !== undefined) hlc.observe(quorumState.version);
     this.#states = states;
+    const nowMs = hlc.read().ms;
+    const { watermarkMs } = quorumState;
     return {
       address: this.#task.address,
       defaultTtlMs: this.voters.namespace.defaultTtlMs,
-      keepsDeletesMs:
-        settings?.earlyPurgeSinceMs === undefined
-          ? undefined
-          : graceOf(settings, this.voters.namespace),
+      purged: cutOffsBelow(settings, this.voters.namespace, { watermarkMs, nowMs }),
       keys,
       range,
       states,
       quorumState,
-      nowMs: hlc.read().ms,
+      nowMs,
       expiry,
     };
   }

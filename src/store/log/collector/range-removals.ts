@@ -3,7 +3,6 @@ import type {
   Discard,
   GarbageOutlook,
   GroupGarbage,
-  KeyBounds,
   LogRemovals,
   RemovalGroup,
   RemovedRanges,

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { NO_CUT_OFFS } from '../../../../src/core/repair/cut-offs.js';
 import {
   afterCommit,
   ballotAt,
@@ -147,6 +148,7 @@ describe('a draft', () => {
       } as const,
     ];
     return new Draft({
+      purged: NO_CUT_OFFS,
       address: { namespace: 1, token: 1, partition: a },
       defaultTtlMs: 100,
       keys: [],

@@ -154,7 +154,7 @@ describe('a compaction', () => {
   it.each<[string, (dataKey: Uint8Array, i: number) => Uint8Array]>([
     ['the expiry index', (dataKey, i) => expiryKey({ dataKey, expiresAtMs: 1.8e12 + i * 1_000 })],
     ['keys that expire at once', (dataKey) => expiryKey({ dataKey, expiresAtMs: 1.8e12 })],
-    ['the tombstone index', tombstoneKey],
+    ['the tombstone index', (dataKey) => tombstoneKey(dataKey)],
     ['hints', (dataKey) => concatBytes(HINT_KEYS.gte, dataKey)],
     ['a dropped namespace', (dataKey) => dataKey],
   ])('splits %s into parts that end soon', async (_, keyOf) => {
