@@ -250,12 +250,22 @@ function readLibraryField(reader: ProtoReader, tag: number, fields: OpFields): v
   }
 }
 
+function hasPutFields({ value, ttlMs, expiresAtMs, neverExpires }: OpFields): boolean {
+  return value.length > 0 || ttlMs !== undefined || expiresAtMs !== undefined || neverExpires;
+}
+
 function requestOf(fields: OpFields, budget: FieldBudget | undefined): ClientRequest {
   const { namespace, key, level, trace, version, context, direct, fallback } = fields;
   const kind = KINDS[fields.kind];
   // Ignoring it would turn a conditional write into an unconditional one.
   if (fields.transaction !== undefined && kind !== 'transact')
     throw new BadFrame('a transaction in an operation of another kind');
+  if (kind !== 'put' && hasPutFields(fields))
+    throw new BadFrame('a value or an expiry in an operation that is no put');
+  if (fields.neverExpires && fields.expiresAtMs !== undefined)
+    throw new BadFrame('a put with two expiries');
+  if (context !== undefined && kind !== 'put' && kind !== 'delete')
+    throw new BadFrame('a context in an operation that is no put or delete');
   if (direct !== undefined && (kind === 'transact' || kind === 'snapshot'))
     throw new BadFrame(`a direct part of kind ${kind}`);
   switch (kind) {

@@ -148,19 +148,20 @@ function bounded<T>(bytes: Uint8Array, name: string, decode: () => T): T {
   }
 }
 
-/** Adds an absolute expiry to a put, if its message has one. `neverExpires` wins. */
+/** Adds an absolute expiry to a put, if its message has one. @throws KvError KV_USAGE for two */
 export function withExpiry<const T extends Lifetime>(
   put: T,
   { expiresAtMs, neverExpires }: Pick<Write, 'expiresAtMs' | 'neverExpires'>,
 ): T {
-  if (neverExpires === true) return { expiresAtMs: 'never', ...put };
-  return expiresAtMs === undefined ? put : { expiresAtMs, ...put };
+  if (neverExpires !== true) return expiresAtMs === undefined ? put : { expiresAtMs, ...put };
+  if (expiresAtMs === undefined) return { expiresAtMs: 'never', ...put };
+  throw badUsage('a put has both expires_at_ms and never_expires: use only one');
 }
 
-/** Parses a transaction. @throws KvError KV_USAGE for an invalid kind, number or version */
+/** Parses a transaction. @throws KvError KV_USAGE for an invalid kind, field, number or version */
 export function transactionFromMessage(message: Transaction | undefined): TransactFields {
-  const conditions = message?.conditions.map(conditionOf) ?? [];
-  const writes = message?.writes.map(writeWithOrigin) ?? [];
+  const conditions = message?.conditions.map(checkedCondition) ?? [];
+  const writes = message?.writes.map(checkedWrite) ?? [];
   return {
     key: firstKeyOf({ conditions, writes }),
     conditions,
@@ -168,6 +169,27 @@ export function transactionFromMessage(message: Transaction | undefined): Transa
     id: message?.id,
     ...(message?.retry === true ? { isRetry: true } : {}),
   };
+}
+
+/** Refuses a field that its kind does not use, because the sender expects it to have an effect. */
+function refuseUnused(kind: string, isUnused: Readonly<Record<string, boolean>>): void {
+  for (const field of Object.keys(isUnused))
+    if (isUnused[field] === true)
+      throw badUsage(
+        `the kind ${JSON.stringify(kind)} takes no ${field}: leave it out, or change the kind`,
+      );
+}
+
+function checkedCondition(message: ConditionMessage): Condition {
+  const condition = conditionOf(message);
+  const { kind, version, value, operand, originUntilMs } = message;
+  refuseUnused(kind, {
+    version: version.length > 0 && kind !== 'version' && kind !== 'still-absent',
+    value: value.length > 0 && kind !== 'value',
+    operand: operand !== '' && condition.kind !== 'number',
+    origin_until_ms: originUntilMs !== undefined && kind !== 'version',
+  });
+  return condition;
 }
 
 function conditionOf(message: ConditionMessage): Condition {
@@ -188,9 +210,19 @@ function conditionOf(message: ConditionMessage): Condition {
   );
 }
 
-function writeWithOrigin(message: Write): TransactionWrite {
-  const { originMs } = message;
-  return originMs === undefined ? writeOf(message) : { originMs, ...writeOf(message) };
+function checkedWrite(message: Write): TransactionWrite {
+  const write = writeOf(message);
+  const { kind, value, amount, ttlMs, expiresAtMs, neverExpires, strict, originMs } = message;
+  refuseUnused(kind, {
+    value: value.length > 0 && kind !== 'put',
+    amount: amount !== '' && kind !== 'add',
+    ttl_ms: ttlMs !== undefined && kind === 'delete',
+    expires_at_ms: expiresAtMs !== undefined && kind !== 'put',
+    never_expires: neverExpires === true && kind !== 'put',
+    strict: strict === true && kind !== 'add',
+    origin_ms: originMs !== undefined && kind !== 'put',
+  });
+  return originMs === undefined ? write : { originMs, ...write };
 }
 
 function writeOf(message: Write): TransactionWrite {
@@ -198,8 +230,6 @@ function writeOf(message: Write): TransactionWrite {
   if (kind === 'put') return withExpiry({ kind, key, value, ttlMs }, message);
   if (kind === 'delete') return { kind, key };
   if (kind === 'add') {
-    if (message.expiresAtMs !== undefined || message.neverExpires === true)
-      throw badUsage('an addition cannot have an absolute expiry: use ttl_ms');
     const add = { kind, key, amount: integerOf(amount), ttlMs } as const;
     return strict === true ? { isStrict: true, ...add } : add;
   }
