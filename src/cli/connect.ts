@@ -26,7 +26,8 @@ export function connect(
   },
 ): KvClient {
   const env = systemEnv();
-  const { files, tls } = options.security ?? {};
+  const { files, ...security } = options.security ?? {};
+  const { tls } = security;
   return new KvClient({
     ...env,
     endpoints: options.endpoints,
@@ -39,7 +40,7 @@ export function connect(
         files &&
         tls &&
         (async () => (await import('./security/load-login.js')).loadTls(files) ?? tls),
-      ...options.security,
+      ...security,
     }),
     timeoutMs: options.timeoutMs,
     routing: 'any',

@@ -22,13 +22,9 @@ import { getResult, type GetResult } from './get-result.js';
 import {
   bytesOf,
   checkOptions,
-  FLAG,
   FUNCTION,
-  MILLISECONDS,
-  NUMBER,
-  TEXT,
+  refuseOptions,
   type BytesLike,
-  type OptionChecks,
 } from './input/arguments.js';
 import { repairCall, type RepairInput } from './input/repair-input.js';
 import { DeleteRequest, PutRequest, ReadRequest } from './input/key-requests.js';
@@ -41,13 +37,13 @@ import { entriesOf, keysOf, runMany, type GivenKey } from './operations/many-key
 import type { OpenCalls } from './operations/open-calls.js';
 import {
   CLIENT_OPTIONS,
-  ENDPOINT,
+  DELETE_OPTIONS,
   GET_OPTIONS,
-  HINTS_ACTION,
-  OPERATION_OPTIONS,
   PUT_OPTIONS,
+  READ_OPTIONS,
   TRANSACT_OPTIONS,
   VALUE_OPTIONS,
+  WRITE_OPTIONS,
   type ClientOptions,
   type DeleteOptions,
   type GetOptions,
@@ -84,10 +80,12 @@ export class KvClient {
   readonly #timeoutMs: number;
 
   constructor(options: ClientOptions) {
-    checkOptions<ClientOptions>(options, CLIENT_OPTIONS, {
-      ignoreUnknown: options.strict !== true,
-      required: ['endpoints', 'transport', 'clock', 'random'],
-    });
+    checkOptions<ClientOptions>(options, CLIENT_OPTIONS, [
+      'endpoints',
+      'transport',
+      'clock',
+      'random',
+    ]);
     this.#options = options;
     this.#dispatcher = new Dispatcher(options);
     ({ pin: this.#pin, nodes: this.#nodes, calls: this.#calls } = this.#dispatcher);
@@ -121,7 +119,7 @@ export class KvClient {
   ): Promise<WriteResult> {
     const keyBytes = bytesOf('key', key);
     const valueBytes = bytesOf('value', value);
-    this.#check<WithContextText<PutOptions>>(options, PUT_OPTIONS);
+    checkOptions<WithContextText<PutOptions>>(options, PUT_OPTIONS);
     const request = new PutRequest(keyBytes, valueBytes, { options, defaults: this.#options });
     return await this.#write(writeRequest(request, options), options);
   }
@@ -132,7 +130,7 @@ export class KvClient {
    */
   async delete(key: BytesLike, options: WithContextText<DeleteOptions> = {}): Promise<WriteResult> {
     const keyBytes = bytesOf('key', key);
-    this.#check<WithContextText<PutOptions>>(options, PUT_OPTIONS);
+    checkOptions<WithContextText<DeleteOptions>>(options, DELETE_OPTIONS);
     const request = new DeleteRequest(keyBytes, { options, defaults: this.#options });
     return await this.#write(writeRequest(request, options), options);
   }
@@ -180,11 +178,11 @@ export class KvClient {
     options: WriteOptions = {},
   ): Promise<T> {
     FUNCTION('body', body);
-    // Always strict: an `id` cannot cover attempts with different content, and must not be ignored.
-    checkOptions<WriteOptions>(options, OPERATION_OPTIONS);
+    // It takes no `id`, which could not cover attempts with different content.
+    checkOptions<WriteOptions>(options, WRITE_OPTIONS);
     const { clock, random, namespace = 'default' } = this.#options;
     // With an explicit level, even the reads fail in a namespace of another mode.
-    const serial = { ...options, level: options.level ?? 'serial' };
+    const { ttlMs, ...serial } = { ...options, level: options.level ?? 'serial' };
     const bytes = bytesOf('tag', tag);
     const parts: TransactionParts = {
       tag: bytes,
@@ -194,7 +192,7 @@ export class KvClient {
       timeoutMs: options.timeoutMs ?? this.#timeoutMs,
       isLevelGiven: options.level !== undefined,
       get: (key) => this.#calls.step(() => this.get(key, serial)),
-      commit: (input) => this.#calls.step(() => this.transact(input, serial)),
+      commit: (input) => this.#calls.step(() => this.transact(input, { ttlMs, ...serial })),
     };
     return await this.#calls.run(() => runTransaction(parts, body));
   }
@@ -206,15 +204,19 @@ export class KvClient {
   async update(key: BytesLike, merge: Merge, options: ValueOptions = {}): Promise<WriteResult> {
     FUNCTION('merge', merge);
     const bytes = bytesOf('key', key);
+    checkOptions<ValueOptions>(options, VALUE_OPTIONS);
+    const { ttlMs, expiresAtMs, ...common } = options;
     return await this.#calls.run(async () => {
-      const { values, context } = await this.get(bytes, options);
+      const { values, context } = await this.get(bytes, common);
       if (context === undefined)
         throw new KvError('KV_WRONG_MODE', 'update() needs a namespace in siblings mode');
       const merged = await merge(values);
       const value = merged === null ? undefined : bytesOf('the result of merge', merged);
-      const seen = { ...options, context };
+      const seen = { context, ...common };
       return await this.#calls.step(() =>
-        value === undefined ? this.delete(bytes, seen) : this.put(bytes, value, seen),
+        value === undefined
+          ? this.delete(bytes, seen)
+          : this.put(bytes, value, { ttlMs, expiresAtMs, ...seen }),
       );
     });
   }
@@ -228,7 +230,7 @@ export class KvClient {
     options: GetOptions = {},
   ): Promise<readonly GetResult[]> {
     const list = keysOf(keys);
-    this.#check<GetOptions & ValueOptions>(options, GET_OPTIONS);
+    checkOptions<GetOptions>(options, GET_OPTIONS);
     return await this.#many(list, (key) => this.get(key, options));
   }
 
@@ -241,7 +243,7 @@ export class KvClient {
     options: ValueOptions = {},
   ): Promise<readonly WriteResult[]> {
     const { keys, values } = entriesOf(entries);
-    this.#check<ValueOptions>(options, VALUE_OPTIONS);
+    checkOptions<ValueOptions>(options, VALUE_OPTIONS);
     return await this.#many(keys, (key, i) => this.put(key, values[i]!, options));
   }
 
@@ -251,7 +253,7 @@ export class KvClient {
     options: ReadOptions = {},
   ): Promise<readonly WriteResult[]> {
     const list = keysOf(keys);
-    this.#check<WriteOptions>(options, OPERATION_OPTIONS);
+    checkOptions<ReadOptions>(options, READ_OPTIONS);
     return await this.#many(list, (key) => this.delete(key, options));
   }
 
@@ -277,7 +279,8 @@ export class KvClient {
   }
 
   /** Resolves once an endpoint replies, as `connect` does. @throws KvError */
-  async ready(): Promise<void> {
+  async ready(options?: never): Promise<void> {
+    refuseOptions(options);
     await this.#calls.run(() => this.#nodes.reachAny(this.#options.endpoints, this.#timeoutMs));
     await this.#dispatcher.context.rack?.start();
   }
@@ -311,7 +314,6 @@ export class KvClient {
   }
 
   async status(query: StatusQuery = {}): Promise<StatusView> {
-    this.#check(query, { complete: FLAG, about: TEXT });
     const { complete = true, about } = query;
     const view = await this.#queryOwnCluster((node, ms) => node.status(ms, { complete, about }));
     this.#nodes.learn(view.nodes);
@@ -319,13 +321,11 @@ export class KvClient {
   }
 
   async ring(options: { readonly all: boolean }): Promise<RingView> {
-    this.#check(options, { all: FLAG });
     return await this.askAny((node, ms) => node.ring(options, ms));
   }
 
   async owners(key: BytesLike, options: OwnersQuery): Promise<OwnersView> {
     const bytes = bytesOf('key', key);
-    this.#check(options, { offline: FLAG, namespace: TEXT });
     return await this.askAny((node, ms) => node.owners(bytes, options, ms));
   }
 
@@ -340,7 +340,6 @@ export class KvClient {
   }
 
   async node(name: string): Promise<NodeDetailView> {
-    TEXT('name', name);
     return await this.askAny((node, ms) => node.node(name, ms));
   }
 
@@ -351,7 +350,6 @@ export class KvClient {
   }
 
   async events(options: { readonly limit: number }): Promise<readonly EventView[]> {
-    this.#check(options, { limit: NUMBER });
     return await this.askAny((node, ms) => node.events(options, ms));
   }
 
@@ -364,7 +362,6 @@ export class KvClient {
     node: Endpoint | NodeEndpoint,
     call: (connection: AdminCalls, timeoutMs: number) => Promise<T>,
   ): Promise<T> {
-    ENDPOINT('node', node);
     return await this.#calls.run(() => this.#nodes.call(node, call, this.#timeoutMs));
   }
 
@@ -379,8 +376,6 @@ export class KvClient {
     action: HintsAction,
     target: string,
   ): Promise<HintsDone> {
-    HINTS_ACTION('action', action);
-    TEXT('target', target);
     return await this.askNode(node, (one, ms) => one.hints(action, target, ms));
   }
 
@@ -392,8 +387,6 @@ export class KvClient {
     options: { readonly intervalMs: number },
     signal: AbortSignal,
   ): AsyncIterable<WatchTick> {
-    ENDPOINT('endpoint', endpoint);
-    this.#check(options, { intervalMs: MILLISECONDS });
     return this.#nodes.watch(endpoint, { ...options, timeoutMs: this.#timeoutMs }, signal);
   }
 
@@ -410,14 +403,6 @@ export class KvClient {
     return Promise.resolve(this.close());
   }
 
-  /**
-   * Validates options, because plain JavaScript can pass anything.
-   * @throws TypeError naming the option
-   */
-  #check<T>(options: T, checks: OptionChecks<T>): void {
-    checkOptions(options, checks, { ignoreUnknown: this.#options.strict !== true });
-  }
-
   /** Like `askAny`, for a request whose response names its cluster. */
   #queryOwnCluster<T extends { readonly clusterId: string }>(query: NodeRequest<T>): Promise<T> {
     const admitted: NodeRequest<T> = async (node, ms) =>
@@ -426,7 +411,7 @@ export class KvClient {
   }
 
   async #read(kind: 'get' | 'exists', key: Uint8Array, options: GetOptions): Promise<ReadResult> {
-    this.#check<GetOptions & ValueOptions>(options, GET_OPTIONS);
+    checkOptions<GetOptions>(options, GET_OPTIONS);
     const request = new ReadRequest(kind, key, { options, defaults: this.#options });
     const result = await this.#dispatcher.run(request, options);
     if (result.kind !== 'read')

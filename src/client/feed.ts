@@ -14,10 +14,12 @@ import {
   checkOptions,
   FLAG,
   FUNCTION,
+  objectWith,
+  refuseOptions,
   TEXT,
   type BytesLike,
 } from './input/arguments.js';
-import { OPERATION_OPTIONS, type ReadOptions } from './options.js';
+import { READ_OPTIONS, type ReadOptions } from './options.js';
 
 /** The options of `changes`. */
 export interface ChangesOptions extends Pick<ReadOptions, 'namespace' | 'signal'> {
@@ -108,17 +110,22 @@ export class Change {
   }
 }
 
+const SHARES = check(
+  `a whole number from 1 to ${FEED_LIMITS.workers}`,
+  (given) => Number.isInteger(given) && Number(given) >= 1 && Number(given) <= FEED_LIMITS.workers,
+);
+
 const CHANGES_OPTIONS = {
-  namespace: OPERATION_OPTIONS.namespace,
-  signal: OPERATION_OPTIONS.signal,
-  timeoutMs: OPERATION_OPTIONS.timeoutMs,
+  namespace: READ_OPTIONS.namespace,
+  signal: READ_OPTIONS.signal,
+  timeoutMs: READ_OPTIONS.timeoutMs,
   prefix: bytesOf,
   cursor: TEXT,
   snapshot: FLAG,
   history: FLAG,
   follow: FLAG,
   onRetry: FUNCTION,
-  worker: check(`{ index, count } with 1 <= index <= count <= ${FEED_LIMITS.workers}`, isShare),
+  worker: objectWith('{ index, count }', { index: SHARES, count: SHARES }),
 };
 
 const RETRY_MS = 500;
@@ -138,11 +145,12 @@ export class Feed implements AsyncIterable<Change> {
 
   /** @throws TypeError for a wrong option, KvError KV_USAGE for a damaged cursor @internal */
   constructor(source: PageSource, options: ChangesOptions) {
-    // Always strict: ignoring a misspelt cursor would skip changes.
     checkOptions<ChangesOptions>(options, CHANGES_OPTIONS);
     const { snapshot, history, worker } = options;
     if (snapshot === true && history === true)
       throw new TypeError('snapshot and history are two ways to start: choose one');
+    if (worker && worker.index > worker.count)
+      throw new TypeError('worker.index counts from 1, and must be at most worker.count');
     this.#source = source;
     this.#options = { ...options };
     this.#cursor = options.cursor ?? undefined;
@@ -166,7 +174,8 @@ export class Feed implements AsyncIterable<Change> {
    * Fixes the start of a new feed and returns its cursor, so that a later loop gets every write
    * from now on. Otherwise the feed starts with the loop. @throws KvError
    */
-  async ready(): Promise<string> {
+  async ready(options?: never): Promise<string> {
+    refuseOptions(options);
     return (this.#cursor ??= (await this.#fetch('', false)).cursor);
   }
 
@@ -183,7 +192,8 @@ export class Feed implements AsyncIterable<Change> {
   }
 
   /** Yields whole pages, including empty ones. @throws KvError as a loop over the changes does */
-  async *pages(): AsyncGenerator<ChangesPage, void, undefined> {
+  async *pages(options?: never): AsyncGenerator<ChangesPage, void, undefined> {
+    refuseOptions(options);
     for await (const page of this.#pages()) {
       this.#cursor = page.cursor;
       yield page;
@@ -234,12 +244,4 @@ export class Feed implements AsyncIterable<Change> {
  */
 export function isOutage({ code, row }: KvError): boolean {
   return (row.retryable && code !== 'KV_CANCELLED') || code === 'KV_CLOCK_SKEW';
-}
-
-function isShare(given: unknown): boolean {
-  const { index, count } = Object(given) as Readonly<Record<string, unknown>>;
-  if (!Number.isInteger(index) || !Number.isInteger(count)) return false;
-  return (
-    Number(index) >= 1 && Number(index) <= Number(count) && Number(count) <= FEED_LIMITS.workers
-  );
 }

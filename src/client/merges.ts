@@ -1,5 +1,5 @@
 import type { FoundValue } from './get-result.js';
-import { check, TEXT, type BytesLike } from './input/arguments.js';
+import { check, checkOptions, TEXT, type BytesLike } from './input/arguments.js';
 
 /** Computes the value that replaces all siblings of a key. `null` deletes them. */
 export type Merge = (values: readonly FoundValue[]) => BytesLike | null | Promise<BytesLike | null>;
@@ -55,9 +55,8 @@ export function mergeCounters(
 ): string {
   const tallies = talliesOf(values);
   if (change !== undefined) {
+    checkOptions(change, { writer: TEXT, amount: AMOUNT }, ['writer', 'amount']);
     const { writer, amount } = change;
-    TEXT('writer', writer);
-    AMOUNT('amount', amount);
     const [added, subtracted] = tallies.get(writer) ?? [0, 0];
     const tally = [added + Math.max(0, amount), subtracted + Math.max(0, -amount)];
     if (!isTally(tally)) throw new RangeError(`adding ${amount} would overflow the counter`);

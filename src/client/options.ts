@@ -7,9 +7,11 @@ import {
   EXPIRY,
   FLAG,
   FUNCTION,
-  MILLISECONDS,
+  NAME,
   NUMBER,
   TEXT,
+  TIMEOUT,
+  anyObject,
   arrayOf,
   check,
   objectWith,
@@ -76,8 +78,8 @@ export interface ClientOptions {
    * from a client's first few dozen operations on.
    */
   readonly direct?: boolean | undefined;
-  /** Reject unknown options, as clients from `connect()` do. By default they are ignored. */
-  readonly strict?: boolean | undefined;
+  /** Changes nothing: every client rejects unknown options. */
+  readonly strict?: true | undefined;
 }
 
 /** Reports a problem that fails no call. */
@@ -153,68 +155,65 @@ const ABORT_SIGNAL = check(
     typeof given.aborted === 'boolean',
 );
 
-/** Reads also accept write options, so that a program can use one object for both. */
-export const OPERATION_OPTIONS = {
+export const READ_OPTIONS = {
   level: TEXT,
-  namespace: TEXT,
+  namespace: NAME,
   trace: FLAG,
-  timeoutMs: MILLISECONDS,
+  timeoutMs: TIMEOUT,
   signal: ABORT_SIGNAL,
-  ttlMs: NUMBER,
 };
 
-export const VALUE_OPTIONS = { ...OPERATION_OPTIONS, expiresAtMs: EXPIRY };
+export const GET_OPTIONS = { ...READ_OPTIONS, maxStaleMs: AGE };
 
-export const GET_OPTIONS = { ...VALUE_OPTIONS, maxStaleMs: AGE };
+export const WRITE_OPTIONS = { ...READ_OPTIONS, ttlMs: NUMBER };
 
-export const TRANSACT_OPTIONS = { ...OPERATION_OPTIONS, id: TEXT };
+export const VALUE_OPTIONS = { ...WRITE_OPTIONS, expiresAtMs: EXPIRY };
+
+export const TRANSACT_OPTIONS = { ...WRITE_OPTIONS, id: TEXT };
 
 const isTextOrObject = (given: unknown): boolean =>
   typeof given === 'string' || typeof given === 'object';
 
-/** The options of `put` and `delete`. */
-export const PUT_OPTIONS = {
-  ...TRANSACT_OPTIONS,
+export const DELETE_OPTIONS = {
+  ...READ_OPTIONS,
+  id: TEXT,
   context: check(
     'the context from a read',
     (given) => typeof given === 'string' || ArrayBuffer.isView(given),
   ),
-  expiresAtMs: EXPIRY,
   ifAbsent: FLAG,
   ifVersion: check('the version from a read or write', isTextOrObject),
   ifValue: check('a string or bytes', isTextOrObject),
 };
 
-/**
- * Also accepts a string of digits, such as an unparsed environment variable, for compatibility with
- * the first release.
- */
-const PORT = check('a number', (given) => /^\d+$/.test(String(given)));
+export const PUT_OPTIONS = { ...DELETE_OPTIONS, ...VALUE_OPTIONS };
+
+const PORT = check(
+  'a number from 1 to 65535',
+  (given) => Number.isInteger(given) && Number(given) > 0 && Number(given) <= 65_535,
+);
 
 /** The address of a node. */
 export const ENDPOINT = objectWith('an object such as { host: "127.0.0.1", port: 7400 }', {
-  host: TEXT,
+  host: NAME,
   port: PORT,
 });
 
 export const CLIENT_OPTIONS = {
   endpoints: arrayOf(ENDPOINT),
-  transport: objectWith('a transport, such as new GrpcClientTransport(env)'),
-  clock: objectWith('the clock from systemEnv()'),
-  random: objectWith('the random source from systemEnv()'),
-  timeoutMs: MILLISECONDS,
+  transport: anyObject('a transport, such as new GrpcClientTransport(env)'),
+  clock: anyObject('the clock from systemEnv()'),
+  random: anyObject('the random source from systemEnv()'),
+  timeoutMs: TIMEOUT,
   routing: oneOf('token', 'any'),
-  dc: TEXT,
+  dc: NAME,
   rack: TEXT,
   level: TEXT,
-  namespace: TEXT,
+  namespace: NAME,
   clusterChoice: oneOf('majority', 'majority-or-first', 'first'),
   onWarning: FUNCTION,
   failFast: FLAG,
   hedge: FLAG,
   direct: FLAG,
-  strict: FLAG,
+  strict: check('true or left out', (given) => given === true),
 };
-
-/** The actions that a node can run on its stored hints. */
-export const HINTS_ACTION = oneOf('pause', 'resume', 'replay', 'purge');

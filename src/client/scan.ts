@@ -10,10 +10,11 @@ import {
   check,
   checkOptions,
   FLAG,
+  refuseOptions,
   TEXT,
   type BytesLike,
 } from './input/arguments.js';
-import { OPERATION_OPTIONS, type ReadOptions } from './options.js';
+import { READ_OPTIONS, type ReadOptions } from './options.js';
 import { ScanEntry } from './scan-entry.js';
 
 /** The options of `scan`. `timeoutMs` applies to each page, not to the whole scan. */
@@ -56,7 +57,10 @@ const U32_MAX = 0xffff_ffff;
 export const START_CURSOR = 'start';
 
 const SCAN_OPTIONS = {
-  ...OPERATION_OPTIONS,
+  level: READ_OPTIONS.level,
+  namespace: READ_OPTIONS.namespace,
+  timeoutMs: READ_OPTIONS.timeoutMs,
+  signal: READ_OPTIONS.signal,
   prefix: bytesOf,
   tag: bytesOf,
   from: bytesOf,
@@ -87,7 +91,6 @@ export class Scan implements AsyncIterable<ScanEntry> {
 
   /** @throws TypeError for a wrong option, KvError KV_USAGE for an impossible filter or cursor @internal */
   constructor(source: PageSource, options: ScanOptions) {
-    // Always strict: ignoring a misspelt filter would return every key.
     checkOptions<ScanOptions>(options, SCAN_OPTIONS);
     this.#source = source;
     this.#options = { ...options };
@@ -117,7 +120,8 @@ export class Scan implements AsyncIterable<ScanEntry> {
   }
 
   /** Yields whole pages, including empty ones. @throws KvError */
-  async *pages(): AsyncGenerator<ScanPage, void, undefined> {
+  async *pages(options?: never): AsyncGenerator<ScanPage, void, undefined> {
+    refuseOptions(options);
     const { keysOnly } = this.#request;
     for await (const { entries, cursor, progress } of this.#results(keysOnly)) {
       this.#moveTo(cursor);
@@ -130,7 +134,8 @@ export class Scan implements AsyncIterable<ScanEntry> {
   }
 
   /** Counts the matching keys, up to `limit`, without fetching values. @throws KvError */
-  async count(): Promise<number> {
+  async count(options?: never): Promise<number> {
+    refuseOptions(options);
     let count = 0;
     let end: string | undefined;
     for await (const { entries, cursor } of this.#results(true)) {

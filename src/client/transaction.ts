@@ -13,8 +13,8 @@ import { pause } from '../env/pause.js';
 import type { Random } from '../env/random.js';
 import { copyBytes, toHex, utf8Encode } from '../stdx/bytes.js';
 import { getResult, type GetResult } from './get-result.js';
-import { bytesOf, checkOptions, EXPIRY, NUMBER, type BytesLike } from './input/arguments.js';
-import { writeOf, type Expiry } from './input/transaction-input.js';
+import { bytesOf, checkOptions, refuseOptions, type BytesLike } from './input/arguments.js';
+import { ADD_EXPIRY, PUT_EXPIRY, writeOf, type Expiry } from './input/transaction-input.js';
 import type { QueueTicket } from './operations/conflict-queues.js';
 
 /** What a transaction needs from its client. */
@@ -34,15 +34,13 @@ export interface TransactionParts {
 /** The reads and writes of one attempt. Writes are buffered until the function returns. */
 export interface TransactionScope {
   /** Reads a key, including this transaction's own writes, which have no version yet. */
-  get(key: BytesLike): Promise<GetResult>;
+  get(key: BytesLike, options?: never): Promise<GetResult>;
   put(key: BytesLike, value: BytesLike, options?: Expiry): void;
-  delete(key: BytesLike): void;
+  delete(key: BytesLike, options?: never): void;
   /** Adds to a counter. Unless the key is also read, this conflicts with no other transaction. */
   add(key: BytesLike, amount: number | bigint, options?: Pick<Expiry, 'ttlMs'>): void;
 }
 
-const ADD_OPTIONS = { ttlMs: NUMBER };
-const PUT_OPTIONS = { ttlMs: NUMBER, expiresAtMs: EXPIRY };
 /** Bounds of the delay after a first conflict: in durations of that attempt, and in ms. */
 const DELAY_ATTEMPTS = 4;
 const DELAY_MAX_MS = 200;
@@ -125,7 +123,8 @@ class Attempt implements TransactionScope {
     return (await this.#commit([...this.#writes.values()])) ?? { result };
   }
 
-  async get(given: BytesLike): Promise<GetResult> {
+  async get(given: BytesLike, options?: never): Promise<GetResult> {
+    refuseOptions(options);
     const key = bytesOf('key', given);
     const name = this.#admit(key);
     const write = this.#written(name);
@@ -137,7 +136,7 @@ class Attempt implements TransactionScope {
   }
 
   put(key: BytesLike, value: BytesLike, options: Expiry = {}): void {
-    checkOptions(options, PUT_OPTIONS);
+    checkOptions(options, PUT_EXPIRY);
     const lifetime = {
       ttlMs: options.ttlMs ?? undefined,
       expiresAtMs: options.expiresAtMs ?? undefined,
@@ -147,12 +146,13 @@ class Attempt implements TransactionScope {
     this.#buffer(writeOf({ kind: 'put', key, value, ...lifetime }));
   }
 
-  delete(key: BytesLike): void {
+  delete(key: BytesLike, options?: never): void {
+    refuseOptions(options);
     this.#buffer(writeOf({ kind: 'delete', key }));
   }
 
   add(key: BytesLike, amount: number | bigint, options: Pick<Expiry, 'ttlMs'> = {}): void {
-    checkOptions(options, ADD_OPTIONS);
+    checkOptions(options, ADD_EXPIRY);
     this.#buffer(writeOf({ kind: 'add', key, amount, ttlMs: options.ttlMs }));
   }
 

@@ -3,7 +3,7 @@ import type { ClientResult, Sibling } from '../core/operations.js';
 import * as core from '../core/version/version.js';
 import type { Version } from '../core/version/version.js';
 import { keepShapes } from '../stdx/keep-shapes.js';
-import { NUMBER, objectWith, TEXT } from './input/arguments.js';
+import { NUMBER, objectWith, TEXT, type Check } from './input/arguments.js';
 
 const VERSION_FIELDS = objectWith('the version from a read or write', {
   ms: NUMBER,
@@ -11,6 +11,11 @@ const VERSION_FIELDS = objectWith('the version from a read or write', {
   writerHi: NUMBER,
   writerLo: NUMBER,
 });
+
+/** Accepts a version or a text. */
+export const VERSION: Check = (name, given) => {
+  if (typeof given !== 'string') VERSION_FIELDS(name, given);
+};
 
 /** Not enumerable, and not on a prototype, because programs compare versions with plain objects. */
 const TO_STRING = {
@@ -47,7 +52,7 @@ export function compareVersions(a: Version | string, b: Version | string): numbe
 
 /** Validates and copies a program's version. @throws TypeError naming the argument */
 export function versionOf(name: string, given: Version | string | undefined): Version {
-  if (typeof given !== 'string') VERSION_FIELDS(name, given);
+  VERSION(name, given);
   const text = typeof given === 'object' ? core.formatVersion(given) : String(given);
   const version = core.parseVersion(text);
   if (version !== undefined) return version;

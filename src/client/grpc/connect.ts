@@ -89,7 +89,6 @@ export async function connect(
   options: ConnectOptions = {},
 ): Promise<KvClient> {
   const given = optionsOf(to, options);
-  checkOptions(given, CONNECT_OPTIONS);
   const { endpoints: named, tls, loadTls, user, password, ...rest } = given;
   const { endpoints, advice } = named === undefined ? await fromEnvironment() : chosen(named);
   const env = systemEnv();
@@ -112,7 +111,6 @@ export async function connect(
     ...env,
     ...rest,
     rack: rest.rack ?? readVariable(process.env, 'KV_RACK'),
-    strict: true,
     endpoints,
     transport,
   });
@@ -137,14 +135,25 @@ function optionsOf(
   to: Endpoints | ConnectOptions | undefined,
   options: ConnectOptions,
 ): ConnectOptions {
-  if (to === undefined) return options;
-  if (typeof to === 'object' && !isList(to)) return { ...to, ...options };
-  ENDPOINTS('the address', to);
-  return { ...options, endpoints: to };
+  checkOptions(options, CONNECT_OPTIONS);
+  const first = to === undefined || isOptions(to) ? (to ?? {}) : { endpoints: addressOf(to) };
+  checkOptions(first, CONNECT_OPTIONS);
+  const given: Record<string, unknown> = {};
+  for (const [name, value] of [{ ...first }, { ...options }].flatMap(Object.entries<unknown>)) {
+    if (value === undefined || value === null) continue;
+    if (name in given) throw new TypeError(`both arguments give ${name}: keep one`);
+    given[name] = value;
+  }
+  return given;
 }
 
-function isList(given: unknown): given is readonly (string | Endpoint)[] {
-  return Array.isArray(given);
+function isOptions(given: unknown): given is ConnectOptions {
+  return typeof given === 'object' && given !== null && !Array.isArray(given);
+}
+
+function addressOf(given: Endpoints): Endpoints {
+  ENDPOINTS('the address', given);
+  return given;
 }
 
 /** The endpoints to connect to, and the advice to show if none replies. */

@@ -24,16 +24,26 @@ import type { StreamEnv } from '../../rpc/stream-link.js';
 import { userCalls } from '../../rpc/user-calls.js';
 import { assert } from '../../stdx/assert.js';
 import type { SecurityOptions } from '../credentials.js';
+import { checkOptions, FLAG, FUNCTION, TEXT, TIMEOUT } from '../input/arguments.js';
 import type { AdmitsCluster, ClientConnection, ClientTransport, Endpoint } from '../transport.js';
 import { actingCaller } from './acting-caller.js';
 import { ClientChannel, type ChannelParts } from './client-channel.js';
 import { ForwardingCaller } from './forwarding-caller.js';
 import { OPERATION_CHANNEL } from './operation-channel.js';
 import { changesPage, scanPage } from './scan-call.js';
-import { dialSecurityOf } from './security-options.js';
+import { dialSecurityOf, SECURITY_OPTIONS } from './security-options.js';
 import { SessionStream, type SessionGroup } from './session-stream.js';
 import type { SystemEnv } from './system-env.js';
 import { TlsRenewal } from './tls-renewal.js';
+
+const TRANSPORT_OPTIONS = {
+  ...SECURITY_OPTIONS,
+  onWarning: FUNCTION,
+  agent: TEXT,
+  dialMs: TIMEOUT,
+  keepsAdvice: FLAG,
+  onNotice: FUNCTION,
+};
 
 /** The client's gRPC transport: one connection per node, dialled on first use. */
 export class GrpcClientTransport implements ClientTransport {
@@ -61,6 +71,7 @@ export class GrpcClientTransport implements ClientTransport {
       readonly onWarning?: ((warning: KvError) => void) | undefined;
     } = {},
   ) {
+    checkOptions(options, TRANSPORT_OPTIONS);
     this.#env = { ...env, redials: new RedialPacer(env.clock) };
     if (!Reflect.has(this, 'tracer')) Object.assign(this, { tracer: OPERATION_CHANNEL });
     this.#dialMs = options.dialMs;

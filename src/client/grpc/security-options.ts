@@ -28,11 +28,10 @@ export const SECURITY_OPTIONS: OptionChecks<SecurityOptions> = {
 };
 
 /**
- * Checks the options once, so that a mistake is not reported as an unreachable node.
+ * Checks the certificates and the login once, so that a mistake is not reported as an unreachable node.
  * @throws KvError KV_USAGE; TypeError
  */
 export function dialSecurityOf(options: SecurityOptions): DialSecurity {
-  checkOptions(options, SECURITY_OPTIONS, { ignoreUnknown: true });
   const tls = options.tls ? checkedTls(options.tls) : undefined;
   if (options.loadTls && tls === undefined)
     throw usage('loadTls has given no certificates: pass the first ones as tls');
@@ -46,7 +45,7 @@ export function dialSecurityOf(options: SecurityOptions): DialSecurity {
 
 /** @throws KvError KV_USAGE; TypeError */
 export function checkedTls(given: TlsOptions): DialTls {
-  checkOptions(given, { ca: PEM, cert: PEM, key: PEM }, { required: ['ca'] });
+  checkOptions(given, { ca: PEM, cert: PEM, key: PEM }, ['ca']);
   const ca = textOf(given.ca);
   parsed('ca', () => new X509Certificate(ca));
   if (!given.cert && !given.key) return { ca };

@@ -1,3 +1,4 @@
+import { badUsage } from '../../core/errors.js';
 import { utf8Encode } from '../../stdx/bytes.js';
 import { nearest, shortened } from '../../stdx/nearest.js';
 
@@ -91,6 +92,9 @@ export type Check = (name: string, given: unknown) => void;
 /** One check for each option that a function accepts. */
 export type OptionChecks<T> = { readonly [Name in keyof T]-?: Check };
 
+type Checks = Readonly<Record<string, Check>>;
+type Fields = Readonly<Record<string, unknown>>;
+
 /** Builds a check from a predicate. `wanted` completes the phrase "must be". */
 export function check(wanted: string, accepts: (given: unknown) => boolean): Check {
   return (name, given) => {
@@ -102,15 +106,25 @@ export const TEXT = check('a string', (given) => typeof given === 'string');
 export const FLAG = check('true or false', (given) => typeof given === 'boolean');
 export const FUNCTION = check('a function', (given) => typeof given === 'function');
 export const NUMBER = check('a number', (given) => typeof given === 'number');
-/** Accepts any number except NaN, which indicates a failed calculation and would never time out. */
-export const MILLISECONDS = check(
-  'a number of milliseconds',
-  (given) => typeof given === 'number' && !Number.isNaN(given),
+export const TIMEOUT = check(
+  'a number of milliseconds above 0',
+  (given) => typeof given === 'number' && given > 0,
 );
 export const AGE = check(
   'a number of milliseconds, 0 or more',
   (given) => typeof given === 'number' && given >= 0,
 );
+
+/** An empty name usually comes from an unset variable, and must not stand for a default. */
+export const NAME: Check = (name, given) => {
+  TEXT(name, given);
+  if (given === '') throw badUsage(`${name} is empty: give a name, or leave it out`);
+};
+
+/** The type of `bytesOf`, which checks the rest when it copies. */
+export const BYTES: Check = (name, given) => {
+  if (typeof given !== 'string' && !isUint8Array(given)) bytesOf(name, given);
+};
 
 export const EXPIRY = check(
   'a number or "never"',
@@ -123,13 +137,34 @@ export function oneOf(...texts: readonly string[]): Check {
   return check(wanted, (given) => typeof given === 'string' && texts.includes(given));
 }
 
-/** Accepts an object whose listed fields pass their checks. Extra fields are allowed. */
-export function objectWith(wanted: string, fields: Readonly<Record<string, Check>> = {}): Check {
-  const isObject = check(wanted, (given) => typeof given === 'object' && given !== null);
+/** Accepts any object. `wanted` completes the phrase "must be". */
+export function anyObject(wanted: string): Check {
+  return check(wanted, (given) => typeof given === 'object' && given !== null);
+}
+
+/** Accepts an object that has all `required` fields, and no others but the `optional` ones. */
+export function objectWith(wanted: string, required: Checks, optional: Checks = {}): Check {
+  const isObject = anyObject(wanted);
+  const checks = { ...required, ...optional };
+  const needed = Object.keys(required);
   return (name, given) => {
     isObject(name, given);
-    for (const [field, checkField] of Object.entries(fields))
-      checkField(`${name}.${field}`, (given as Readonly<Record<string, unknown>>)[field]);
+    checkFields(given as Fields, checks, name);
+    for (const field of needed)
+      if (((given as Fields)[field] ?? undefined) === undefined)
+        required[field]!(`${name}.${field}`, (given as Fields)[field]);
+  };
+}
+
+/** Accepts an object with a `kind`, if it passes the check for that kind. */
+export function byKind(wanted: string, kinds: Checks): Check {
+  const isObject = anyObject(wanted);
+  const isKind = oneOf(...Object.keys(kinds));
+  return (name, given) => {
+    isObject(name, given);
+    const { kind } = given as { readonly kind: string };
+    isKind(`${name}.kind`, kind);
+    kinds[kind]!(name, given);
   };
 }
 
@@ -151,23 +186,52 @@ export function arrayOf(checkItem: Check): Check {
 export function checkOptions<T>(
   given: T,
   checks: OptionChecks<T>,
-  rules: { readonly ignoreUnknown?: boolean; readonly required?: readonly (keyof T)[] } = {},
+  required?: readonly (keyof T & string)[],
 ): void {
   if (typeof given !== 'object' || given === null)
     throw new TypeError(`the options must be an object, not ${describe(given)}`);
-  for (const name of Object.keys(given)) {
-    const value = given[name as keyof T];
-    if (Object.hasOwn(checks, name)) {
-      if (value !== undefined && value !== null) checks[name as keyof T](name, value);
-    } else if (rules.ignoreUnknown !== true) throw unknownOption(name, Object.keys(checks));
-  }
-  if (rules.required === undefined) return;
-  for (const name of rules.required) checks[name](String(name), given[name]);
+  checkFields(given as Fields, checks);
+  if (required !== undefined) for (const name of required) checks[name](name, given[name]);
 }
 
-function unknownOption(name: string, names: readonly string[]): TypeError {
+/** For a call without options, which would otherwise seem to obey them. @throws TypeError */
+export function refuseOptions(given: unknown): void {
+  if (given !== undefined) checkOptions<unknown>(given, {});
+}
+
+/** `owner` names a nested object. */
+function checkFields(given: Fields, checks: Checks, owner?: string): void {
+  const prototype: unknown = Object.getPrototypeOf(given);
+  // The second test passes the literals of another realm, such as a test runner's.
+  if (
+    prototype !== Object.prototype &&
+    Object.getPrototypeOf(prototype ?? Object.prototype) !== null
+  )
+    checkPrototype(given, checks, owner);
+  for (const name of Object.keys(given)) {
+    if (!Object.hasOwn(checks, name)) throw unknownField(name, Object.keys(checks), owner);
+    const value = given[name];
+    if (value !== undefined && value !== null)
+      checks[name]!(owner === undefined ? name : `${owner}.${name}`, value);
+  }
+}
+
+/** Only own fields are checked and copied, so a Map or an inherited field would be missed. */
+function checkPrototype(given: Fields, checks: Checks, owner = 'the options'): void {
+  if (tagOf(given) !== 'Object')
+    throw new TypeError(`${owner} must be a plain object, not ${describe(given)}`);
+  const names = [...Object.keys(checks), ...Object.keys(Object.getPrototypeOf(given) as object)];
+  const inherited = names.find((name) => name in given && !Object.hasOwn(given, name));
+  if (inherited !== undefined)
+    throw new TypeError(`${inherited} is inherited by ${owner}: pass a plain object`);
+}
+
+function unknownField(name: string, names: readonly string[], owner?: string): TypeError {
+  const quoted = JSON.stringify(shortened(name));
+  const noun = owner === undefined ? 'option' : 'field';
+  const valid = names.length > 0 ? `valid ${noun}s are ${names.join(', ')}` : 'this call has none';
   const suggestion = nearest(name, names);
-  const next =
-    suggestion === undefined ? `valid options are ${names.join(', ')}` : `use ${suggestion}`;
-  return new TypeError(`unknown option ${JSON.stringify(shortened(name))}: ${next}`);
+  const next = suggestion === undefined ? valid : `use ${suggestion}`;
+  const place = owner === undefined ? '' : ` in ${owner}`;
+  return new TypeError(`unknown ${noun} ${quoted}${place}: ${next}`);
 }

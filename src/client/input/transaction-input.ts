@@ -8,9 +8,11 @@ import {
   type TransactionWrite,
 } from '../../core/transaction.js';
 import type { Version } from '../../core/version/version.js';
-import { versionOf } from '../versions.js';
+import { VERSION, versionOf } from '../versions.js';
 import {
   arrayOf,
+  byKind,
+  BYTES,
   bytesOf,
   check,
   checkOptions,
@@ -18,6 +20,7 @@ import {
   NUMBER,
   objectWith,
   oneOf,
+  TEXT,
   type BytesLike,
 } from './arguments.js';
 
@@ -63,21 +66,33 @@ export interface ConditionOptions {
   readonly ifValue?: BytesLike | undefined;
 }
 
-const PARTS = {
-  conditions: arrayOf(
-    objectWith('a condition', { kind: oneOf('absent', 'present', 'version', 'value', 'number') }),
-  ),
-  writes: arrayOf(objectWith('a write', { kind: oneOf('put', 'delete', 'add') })),
-};
-const COMPARISON = oneOf(...COMPARISONS);
 const INTEGER = check(
   'a safe integer or a bigint',
   (given) => typeof given === 'bigint' || Number.isSafeInteger(given),
 );
+const KEYED = { kind: TEXT, key: BYTES };
+const CONDITION = byKind('a condition', {
+  absent: objectWith('a condition', KEYED),
+  present: objectWith('a condition', KEYED),
+  version: objectWith('a condition', { ...KEYED, version: VERSION }),
+  value: objectWith('a condition', { ...KEYED, value: BYTES }),
+  number: objectWith('a condition', {
+    ...KEYED,
+    comparison: oneOf(...COMPARISONS),
+    operand: INTEGER,
+  }),
+});
+export const ADD_EXPIRY = { ttlMs: NUMBER };
+export const PUT_EXPIRY = { ttlMs: NUMBER, expiresAtMs: EXPIRY };
+const WRITE = byKind('a write', {
+  put: objectWith('a write', { ...KEYED, value: BYTES }, PUT_EXPIRY),
+  delete: objectWith('a write', KEYED),
+  add: objectWith('a write', { ...KEYED, amount: INTEGER }, ADD_EXPIRY),
+});
+const PARTS = { conditions: arrayOf(CONDITION), writes: arrayOf(WRITE) };
 
 /** Validates and copies a transaction. @throws TypeError naming the field */
 export function transactionOf(input: TransactionInput): Transaction {
-  // Always strict: ignoring a misspelt `conditions` would make the writes unconditional.
   checkOptions(input, PARTS);
   return {
     conditions: (input.conditions ?? []).map(conditionOf),
@@ -112,23 +127,19 @@ function conditionOf(input: ConditionInput): Condition {
       return { kind: 'value', key, value: bytesOf('value', input.value) };
     case 'number': {
       const { comparison, operand } = input;
-      COMPARISON('comparison', comparison);
       return { kind: 'number', key, comparison, operand: integerOf('operand', operand) };
     }
   }
 }
 
-/** Validates and copies one write. @throws TypeError naming the field */
+/** Copies a write whose expiry has been checked. @throws TypeError naming the field */
 export function writeOf(input: WriteInput): TransactionWrite {
   const key = bytesOf('key', input.key);
   if (input.kind === 'delete') return { kind: 'delete', key };
   const ttlMs = input.ttlMs ?? undefined;
-  if (ttlMs !== undefined) NUMBER('ttlMs', ttlMs);
   if (input.kind === 'add')
     return { kind: 'add', key, amount: integerOf('amount', input.amount), ttlMs };
-  // Earlier releases accepted a write with both, and used its `ttlMs`.
-  const expiresAtMs = ttlMs === undefined ? (input.expiresAtMs ?? undefined) : undefined;
-  if (expiresAtMs !== undefined) EXPIRY('expiresAtMs', expiresAtMs);
+  const expiresAtMs = input.expiresAtMs ?? undefined;
   return { kind: 'put', key, value: bytesOf('value', input.value), ttlMs, expiresAtMs };
 }
 

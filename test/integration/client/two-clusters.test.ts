@@ -45,7 +45,8 @@ describe('a client whose endpoints belong to two clusters with the same name', (
   function clientOf(ports: readonly ClientPort[]): KvClient {
     const env = realEnv();
     const client = new KvClient({
-      ...env,
+      clock: env.clock,
+      random: env.random,
       endpoints: ports.map(({ port }) => ({ host: '127.0.0.1', port })),
       transport: new GrpcClientTransport(env),
       routing: 'any',

@@ -62,7 +62,8 @@ describe('forwarded admin calls', () => {
   function clientOf(...ports: readonly number[]): KvClient {
     const env = realEnv();
     const client = new KvClient({
-      ...env,
+      clock: env.clock,
+      random: env.random,
       timeoutMs: 4_000,
       endpoints: ports.map((port) => ({ host: LOOPBACK, port })),
       transport: new GrpcClientTransport(env),

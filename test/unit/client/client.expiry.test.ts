@@ -9,12 +9,8 @@ const LATER = 4e12;
 /** Returns the last write that a call sends, and the call's result. */
 async function sentBy(call: (client: KvClient) => Promise<unknown>) {
   const read = responseAsStore(new Map());
-  const nodes = new ScriptedNodes(
-    (sent) =>
-      sent.request.kind === 'get'
-        ? { ...read(sent), context: Uint8Array.of(1) }
-        : acknowledged(sent),
-    { strict: true },
+  const nodes = new ScriptedNodes((sent) =>
+    sent.request.kind === 'get' ? { ...read(sent), context: Uint8Array.of(1) } : acknowledged(sent),
   );
   const result = await nodes.end(call(nodes.client));
   const request = nodes.requests.at(-1)?.request;
@@ -38,11 +34,13 @@ it.each([LATER, 'never'] as const)('every put takes expiresAtMs: %s', async (exp
     expect((await sentBy(call)).write).toMatchObject({ expiresAtMs, ttlMs: undefined });
 });
 
-it("a write of transact that has both keeps to ttlMs, as in 0.8.0, and t.put's is refused", async () => {
+it('a write of a transaction that has both kinds of expiry is refused', async () => {
   const both = { ttlMs: 5, expiresAtMs: LATER };
   const writes = [{ kind: 'put', key: 'k', value: 'v', ...both }] as const;
-  const { write } = await sentBy((kv) => kv.transact({ writes }));
-  expect(write).toMatchObject({ ttlMs: 5, expiresAtMs: undefined });
+  expect(await sentBy((kv) => kv.transact({ writes }))).toMatchObject({
+    write: undefined,
+    result: { code: 'KV_USAGE' },
+  });
   const { result } = await inTransaction((t) => t.put('k', 'v', both));
   expect(result).toMatchObject({ code: 'KV_USAGE' });
 });

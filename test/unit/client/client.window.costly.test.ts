@@ -71,15 +71,6 @@ describe('a client with many concurrent operations', () => {
     });
   });
 
-  it.each([0, -5])('treats a timeout of %d ms as expired', async (timeoutMs) => {
-    const nodes = new ScriptedNodes(acknowledged);
-    expect(await nodes.end(nodes.client.put('k', 'v', { timeoutMs }))).toMatchObject({
-      outcome: 'not_applied',
-      message: `the timeout of ${timeoutMs} ms has already expired; the operation was not sent`,
-    });
-    expect(nodes.requests).toEqual([]);
-  });
-
   it('fails queued operations when it is closed', async () => {
     const nodes = new ScriptedNodes(() => undefined);
     const puts = Array.from({ length: 1_000 }, (_, i) => endOf(nodes.client.put(keyOf(i), VALUE)));

@@ -28,7 +28,7 @@ export type Script = (
 const RESPONSE_MS = 1;
 
 export interface ScriptedOptions extends Partial<
-  Pick<ClientOptions, 'endpoints' | 'routing' | 'dc' | 'rack' | 'onWarning' | 'strict' | 'hedge'>
+  Pick<ClientOptions, 'endpoints' | 'routing' | 'dc' | 'rack' | 'onWarning' | 'hedge'>
 > {
   /** Returns a node's description of its cluster, or undefined if the node is unreachable. */
   readonly describe?: (node: string) => DescribeView | undefined;
@@ -61,16 +61,25 @@ export class ScriptedNodes {
   readonly #serveMs: number | undefined;
   readonly #state: NonNullable<ScriptedOptions['state']>;
   readonly #gathered: Map<string, number> | undefined;
-  readonly #timing: Pick<ScriptedOptions, 'responseMs' | 'lastFrameMs' | 'warmth'>;
+  readonly #timing: { [Name in 'responseMs' | 'lastFrameMs' | 'warmth']: ScriptedOptions[Name] };
   #servedMs = 0;
 
   constructor(
     script: Script,
-    { describe, serveMs, state, gathers, ...options }: ScriptedOptions = {},
+    {
+      describe,
+      serveMs,
+      state,
+      gathers,
+      responseMs,
+      lastFrameMs,
+      warmth,
+      ...options
+    }: ScriptedOptions = {},
   ) {
     this.#script = script;
     this.#serveMs = serveMs;
-    this.#timing = options;
+    this.#timing = { responseMs, lastFrameMs, warmth };
     if (gathers === true) this.#gathered = new Map();
     this.#state = state ?? ((): 'ready' => 'ready');
     this.transport = this.#transport(describe ?? ((): undefined => undefined));

@@ -104,7 +104,6 @@ describe('a key or a value', () => {
       () => client.exists(untyped(given)),
       () => client.put(untyped(given), 'v'),
       () => client.delete(untyped(given)),
-      () => client.owners(untyped(given), { offline: true }),
     ])
       expect(await problemOf(call())).toEqual(aboutKey);
     const aboutValue = new TypeError(`value ${wanted} ${reported}`);
@@ -122,8 +121,11 @@ describe('a key or a value', () => {
 
 describe('an option', () => {
   it.each<readonly [options: unknown, message: string]>([
-    [{ timeoutMs: '5s' }, 'timeoutMs must be a number of milliseconds, not the string "5s"'],
-    [{ timeoutMs: NaN }, 'timeoutMs must be a number of milliseconds, not the number NaN'],
+    [
+      { timeoutMs: '5s' },
+      'timeoutMs must be a number of milliseconds above 0, not the string "5s"',
+    ],
+    [{ timeoutMs: NaN }, 'timeoutMs must be a number of milliseconds above 0, not the number NaN'],
     [{ level: 5 }, 'level must be a string, not the number 5'],
     [{ namespace: ['a'] }, 'namespace must be a string, not an array'],
     [{ trace: 'yes' }, 'trace must be true or false, not the string "yes"'],
@@ -134,12 +136,12 @@ describe('an option', () => {
     [{ timeoutms: 5 }, 'unknown option "timeoutms": use timeoutMs'],
     [
       { consistency: 'one' },
-      'unknown option "consistency": valid options are level, namespace, trace, timeoutMs, signal, ttlMs',
+      'unknown option "consistency": valid options are level, namespace, trace, timeoutMs, signal',
     ],
     [null, 'the options must be an object, not null'],
     ['quorum', 'the options must be an object, not the string "quorum"'],
   ])('of an operation is rejected if invalid: %o', async (options, reported) => {
-    const nodes = store({ strict: true });
+    const nodes = store();
     const { client } = nodes;
     for (const call of [
       () => client.get('k', untyped(options)),
@@ -151,9 +153,9 @@ describe('an option', () => {
     expect(nodes.requests).toEqual([]);
   });
 
-  it('may be undefined or null, and reads accept write options', async () => {
-    const nodes = store({ strict: true });
-    const options = { level: undefined, namespace: untyped(null), timeoutMs: 1000, ttlMs: 60_000 };
+  it('may be undefined or null', async () => {
+    const nodes = store();
+    const options = { level: undefined, namespace: untyped(null), timeoutMs: 1000 };
     await nodes.end(nodes.client.put('k', 'v', options));
     expect(await nodes.end(nodes.client.get('k', options))).toMatchObject({ found: true });
   });
@@ -165,7 +167,7 @@ describe('an option', () => {
     ],
     [
       { endpoints: [{ host: '127.0.0.1', port: 'http' }] },
-      'endpoints[0].port must be a number, not the string "http"',
+      'endpoints[0].port must be a number from 1 to 65535, not the string "http"',
     ],
     [{ endpoints: undefined }, 'endpoints must be an array, not undefined'],
     [{ clock: undefined }, 'clock must be the clock from systemEnv(), not undefined'],
@@ -173,18 +175,7 @@ describe('an option', () => {
     [{ timeout: 5 }, 'unknown option "timeout": use timeoutMs'],
   ])('of a client is rejected if invalid: %o', (options, reported) => {
     const { process } = store();
-    const good = { endpoints: [], transport: {}, clock: process, random: {}, strict: true };
+    const good = { endpoints: [], transport: {}, clock: process, random: {} };
     expect(() => new KvClient(untyped({ ...good, ...options }))).toThrow(new TypeError(reported));
-  });
-
-  it('may give a port as a string, such as from an environment variable', async () => {
-    const nodes = store({ endpoints: [{ host: 'n1', port: untyped('7401') }] });
-    expect(await nodes.end(nodes.client.put('k', 'v'))).toMatchObject({ kind: 'written' });
-  });
-
-  it('with an unknown name is ignored unless the client is strict', async () => {
-    const nodes = store(untyped({ httpPort: 80 }));
-    await nodes.end(nodes.client.put('k', 'v', untyped({ retries: 3 })));
-    expect(await nodes.end(nodes.client.get('k'))).toMatchObject({ found: true });
   });
 });
