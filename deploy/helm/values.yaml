@@ -43,7 +43,7 @@ nodeSelector: {}
 tolerations: []
 priorityClassName: ''
 podAnnotations: {}
-# Node settings from docs/reference/configuration.md. For an image of 0.3.0, set `rejoin: null`.
+# Node settings from docs/reference/configuration.md.
 settings:
   rejoin: true
 # More environment variables, as in a container.

@@ -29,7 +29,7 @@ spec:
         || params.metadata.?ownerReferences.orValue([]).exists(owner, owner.kind == 'Service')
       messageExpression: >-
         'there are ' + string(variables.before) + ' pods, and ' + params.metadata.name
-        + ' may hold data: keep the number of replicas, or decommission the node and label its pod kv/left=true. To go back to a Helm revision of chart 0.4.0, run helm upgrade with its values and --set replicas=null'
+        + ' may hold data: keep the number of replicas, or decommission the node and label its pod kv/left=true'
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
@@ -113,8 +113,7 @@ spec:
   # The first pod does not become ready until the others have started.
   podManagementPolicy: Parallel
   # A rolling update would stop a pod while another is down, so `kv cluster restart` does that work.
-  # The null clears the default that an earlier manifest has left.
-  updateStrategy: { type: OnDelete, rollingUpdate: null }
+  updateStrategy: { type: OnDelete }
   selector:
     matchLabels: { app: kv }
   template:
@@ -165,7 +164,6 @@ spec:
           args:
             - |
               // Writes the zone of the pod's machine into the settings of its node or router, as its rack.
-              import { execFileSync } from 'node:child_process';
               import { readFileSync, writeFileSync } from 'node:fs';
               const { ZONE, LABEL, MACHINE, NAMESPACE, ACCOUNT, ROLE, IS_ROUTER } = process.env;
               const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port } = process.env;
@@ -183,9 +181,6 @@ spec:
                 return (await response.json()).metadata.labels?.[LABEL];
               }
               try {
-                // A router before release 0.8.0 would refuse the setting.
-                if (IS_ROUTER && !execFileSync('kv', ['router', '--help']).includes('--rack'))
-                  throw new Error('this release of kv router has no rack');
                 const zone = ZONE || (await machineZone());
                 writeFileSync('/tmp/zone.toml', zone ? `rack = "${zone}"\n` : '');
                 const instead = IS_ROUTER ? 'preferring no rack' : 'using the default rack';

@@ -99,7 +99,6 @@ spec:
           args:
             - |
               // Writes the zone of the pod's machine into the settings of its node or router, as its rack.
-              import { execFileSync } from 'node:child_process';
               import { readFileSync, writeFileSync } from 'node:fs';
               const { ZONE, LABEL, MACHINE, NAMESPACE, ACCOUNT, ROLE, IS_ROUTER } = process.env;
               const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port } = process.env;
@@ -117,9 +116,6 @@ spec:
                 return (await response.json()).metadata.labels?.[LABEL];
               }
               try {
-                // A router before release 0.8.0 would refuse the setting.
-                if (IS_ROUTER && !execFileSync('kv', ['router', '--help']).includes('--rack'))
-                  throw new Error('this release of kv router has no rack');
                 const zone = ZONE || (await machineZone());
                 writeFileSync('/tmp/zone.toml', zone ? `rack = "${zone}"\n` : '');
                 const instead = IS_ROUTER ? 'preferring no rack' : 'using the default rack';

@@ -17,9 +17,6 @@ const LUA_ENGINE = 'redis/io/redis_lua.wasm';
 
 process.chdir(fileURLToPath(new URL('../..', import.meta.url)));
 
-// A release is already built, but the Dockerfile of 0.3.0 runs this script in it.
-if (!existsSync('tsconfig.build.json')) process.exit();
-
 const isClean = process.argv.includes('--clean');
 const inputs = digestInputs();
 const stamp = readStamp(inputs);

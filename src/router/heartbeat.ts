@@ -2,7 +2,6 @@ import { mergeErrors } from '../client/cluster/merge-errors.js';
 import type { Dispatcher } from '../client/operations/dispatcher.js';
 import type { ClientConnection, Endpoint } from '../client/transport.js';
 import { expected, KvError } from '../core/errors.js';
-import { isMissingMethod } from '../core/features.js';
 import { LIMITS } from '../core/limits.js';
 import { clustersText, type EndpointCluster } from '../core/views/describe-views.js';
 import type { RouterReport, RouterReported } from '../core/views/router-views.js';
@@ -128,18 +127,12 @@ export class Heartbeat {
   }
 }
 
-async function send(
+function send(
   node: ClientConnection,
   report: RouterReport | undefined,
   timeoutMs: number,
 ): Promise<RouterReported> {
-  try {
-    if (report !== undefined) return await node.reportRouter(report, timeoutMs);
-  } catch (error) {
-    // Release 0.2.0 takes no reports.
-    if (!isMissingMethod(error)) throw error;
-  }
-  return await node.describe(timeoutMs);
+  return report === undefined ? node.describe(timeoutMs) : node.reportRouter(report, timeoutMs);
 }
 
 function mismatch(what: string, found: readonly EndpointCluster[]): KvError {

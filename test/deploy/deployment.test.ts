@@ -41,7 +41,7 @@ describe('the image', () => {
     expect(existsSync(join(installed, 'node_modules/vitest'))).toBe(false);
   });
 
-  it('has the Lua engine in dist/, which the Dockerfiles of all releases copy', () => {
+  it('has the Lua engine', () => {
     expect(existsSync(join(image.root, 'opt/kv/dist/redis/io/redis_lua.wasm'))).toBe(true);
   });
 
@@ -69,9 +69,6 @@ describe('the image', () => {
       const pack = ['npm', 'pack', '--ignore-scripts', '--pack-destination', builds.dir];
       await outputOf(stage.run(pack));
       await outputOf(stage.run(['tar', 'xzf', PACKAGE_FILE], { cwd: builds.dir }));
-      // The Dockerfile of 0.3.0 builds in a release too, and that of 0.4.0 moves vendor/.
-      await outputOf(stage.run(['npm', 'run', 'build'], { cwd: release }));
-      expect(readdirSync(release)).toContain('vendor');
 
       site = await Site.create(stage, await buildImage(builds, release));
       const [n1] = composeMembers(site);

@@ -1,5 +1,4 @@
 // Writes the zone of the pod's machine into the settings of its node or router, as its rack.
-import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 
 const { ZONE, LABEL, MACHINE, NAMESPACE, ACCOUNT, ROLE, IS_ROUTER } = process.env;
@@ -20,9 +19,6 @@ async function machineZone() {
 }
 
 try {
-  // A router before release 0.8.0 would refuse the setting.
-  if (IS_ROUTER && !execFileSync('kv', ['router', '--help']).includes('--rack'))
-    throw new Error('this release of kv router has no rack');
   const zone = ZONE || (await machineZone());
   writeFileSync('/tmp/zone.toml', zone ? `rack = "${zone}"\n` : '');
   const instead = IS_ROUTER ? 'preferring no rack' : 'using the default rack';

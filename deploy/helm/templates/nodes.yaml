@@ -80,8 +80,7 @@ spec:
   # The first pod does not become ready until the others have started.
   podManagementPolicy: Parallel
   # A rolling update would stop a pod while another is down, so `kv cluster restart` does that work.
-  # The null clears the default that an earlier manifest has left.
-  updateStrategy: { type: OnDelete, rollingUpdate: null }
+  updateStrategy: { type: OnDelete }
   selector:
     matchLabels: { app: {{ quote $name }} }
   template:

@@ -40,7 +40,7 @@ spec:
         || params.metadata.?ownerReferences.orValue([]).exists(owner, owner.kind == 'Service')
       messageExpression: >-
         'there are ' + string(variables.before) + ' pods, and ' + params.metadata.name
-        + ' {{ $advice }}. To go back to a Helm revision of chart 0.4.0, run helm upgrade with its values and --set replicas=null'
+        + ' {{ $advice }}'
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -1,7 +1,7 @@
 import type { KvClient } from '../../client/client.js';
 import type { Endpoint } from '../../client/transport.js';
 import type { AdminCalls } from '../../core/admin-calls.js';
-import { badUsage, ERRORS, expected, KvError } from '../../core/errors.js';
+import { ERRORS, expected, KvError } from '../../core/errors.js';
 import { LATENCY_LIMITS } from '../../core/latency/latency-views.js';
 import { LIMITS } from '../../core/limits.js';
 import { observerGroups, type GossipView } from '../../core/views/gossip-views.js';
@@ -89,7 +89,7 @@ export class BundleCollector {
       save('repairs.json', (node, ms) => node.repair({ action: 'jobs', job: undefined }, ms)),
       save('backup.json', async (node, ms) => await node.backup?.({ action: 'status' }, ms)),
       save('settings.json', async (node, ms) => {
-        const view = await node.diagnostics?.(ms).catch(explainOlder);
+        const view = await node.diagnostics?.(ms);
         metrics = view?.metrics;
         return view?.settings;
       }),
@@ -114,13 +114,6 @@ export class BundleCollector {
     this.missing.push({ node, file, error: { code: view.code, message: view.message } });
     return undefined;
   }
-}
-
-/** An older node does not know the method, whether it is called directly or through another. */
-function explainOlder(thrown: unknown): never {
-  const { code, reason } = expected(thrown);
-  if (code !== 'KV_NOT_A_KV_NODE' && reason !== 'missing-method') throw thrown;
-  throw badUsage('its release is too old to send settings and metrics');
 }
 
 /** Lists each distinct view once, instead of every pair of nodes. */

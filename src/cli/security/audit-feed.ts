@@ -1,6 +1,5 @@
 import type { KvClient } from '../../client/client.js';
 import { KvError } from '../../core/errors.js';
-import { isMissingMethod, waitsForUpgrade } from '../../core/features.js';
 import {
   ENTRY_ACTION,
   type AuditFilter,
@@ -52,31 +51,23 @@ export class AuditFeed {
     this.#selection = selection;
   }
 
-  /** @throws KvError as `queryEach`; KV_PLAN_REFUSED if only nodes without an audit log respond */
+  /** @throws KvError as `queryEach`; KV_UNAVAILABLE if no node responds at first */
   async poll(client: KvClient, status: StatusView): Promise<AuditPoll> {
     const { node: name, limit } = this.#selection;
-    const older: string[] = [];
-    const found = await queryEach({ among: status.nodes, name }, async (node) => {
-      try {
-        return [{ node: node.name, pages: await this.#read(client, node) }];
-      } catch (error) {
-        if (!isMissingMethod(error)) throw error;
-        older.push(node.name);
-        return [];
-      }
-    });
-    const responses = found.responses.flat();
+    const { responses, missing } = await queryEach({ among: status.nodes, name }, async (node) => ({
+      node: node.name,
+      pages: await this.#read(client, node),
+    }));
     const isFirst = this.#firstPollMs === undefined;
-    if (isFirst && responses.length === 0) throw noneRead(older, found.missing);
+    if (isFirst && responses.length === 0) throw noneRead(missing);
     this.#firstPollMs ??= status.atMs;
     const records = this.#merged(responses);
     const isCut = isFirst && limit === 0 && records.length >= RECORDS_MAX;
-    const error = { code: 'KV_PLAN_REFUSED', message: 'its older version of kv has no audit log' };
     return {
       status,
       records: isFirst ? records.slice(-(limit || RECORDS_MAX)) : records,
       responded: responses.map(({ node }) => node),
-      missing: [...found.missing, ...older.map((node) => ({ node, error }))],
+      missing,
       warnings: [
         ...responses.flatMap(gapsIn),
         ...(isCut ? [`only the latest ${RECORDS_MAX} records are shown: add a filter`] : []),
@@ -125,8 +116,7 @@ export class AuditFeed {
   }
 }
 
-function noneRead(older: readonly string[], missing: readonly MissingPart[]): KvError {
-  if (older.length > 0) return waitsForUpgrade(older, 'security');
+function noneRead(missing: readonly MissingPart[]): KvError {
   const reasons = missing.map(({ node, error }) => `${node}: ${error.message}`);
   return new KvError('KV_UNAVAILABLE', namesText(reasons, { separator: '; ' }), {
     hints: ['kv status'],

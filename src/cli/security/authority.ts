@@ -70,7 +70,7 @@ export class Authority {
   get warnings(): readonly string[] {
     if (this.chain.some(isRoot)) return [];
     return [
-      `${this.view.file} has no root certificate, which other TLS clients and kv before 0.4.0 need: append it, and issue again`,
+      `${this.view.file} has no root certificate, which other TLS clients need: append it, and issue again`,
     ];
   }
 

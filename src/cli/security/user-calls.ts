@@ -1,4 +1,3 @@
-import { explainMissingMethod } from '../../core/features.js';
 import { userNamed } from '../../core/security/security-changes.js';
 import type {
   UserCalls,
@@ -47,17 +46,13 @@ export async function callUsers<T>(
   query: (users: UserCalls, timeoutMs: number) => Promise<T>,
 ): Promise<T> {
   return await command.withClient(flags, async (client) => {
-    const { name, users } = await client.askAny(async (node, ms) => ({
+    const users = await client.askAny(async (node, ms) => {
       // The first call includes the login, which may queue behind others.
-      name: (await node.describe(Math.max(ms, (flags.timeout ?? 0) / 2))).name,
-      users: node.users,
-    }));
+      await node.describe(Math.max(ms, (flags.timeout ?? 0) / 2));
+      return node.users;
+    });
     assert(users !== undefined, 'a gRPC connection has the user calls');
-    try {
-      return await query(users, flags.timeout ?? CALL_MS);
-    } catch (error) {
-      throw explainMissingMethod(error, name, 'security');
-    }
+    return await query(users, flags.timeout ?? CALL_MS);
   });
 }
 

@@ -80,7 +80,7 @@ export type Proof =
   | RoutedProof
   /** A router vouches for its client. */
   | { readonly kind: 'routed'; readonly router: Subject; readonly client: RoutedProof }
-  /** A peer vouches for the user. Older releases do not say how the user logged in. */
+  /** A peer vouches for the user. */
   | { readonly kind: 'peer'; readonly user: string; readonly login?: VerifiedLogin | undefined }
   /** A login failed. `user` is only set for a user who exists. */
   | {

@@ -63,7 +63,7 @@ export interface SecurityState {
   readonly revocations: {
     readonly node: readonly Revocation[];
     readonly user: readonly Revocation[];
-    /** Absent until the first one, because older releases cannot read the field. */
+    /** Absent until the first one, which needs metadata format 7. */
     readonly router?: readonly Revocation[] | undefined;
   };
   readonly audit?: AuditSetting | undefined;

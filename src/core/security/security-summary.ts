@@ -67,7 +67,6 @@ export interface SecuritySummary {
 export function securitySummary(nodes: readonly NodeView[]): SecuritySummary {
   const reports = securityReports(nodes);
   return {
-    // An older release reports no stage, and has no TLS.
     stage: nodes.find(({ viewing }) => viewing)?.report?.security?.stage ?? 'off',
     authorities: authorityUses(reports),
     anonymousConnections: reports.reduce((sum, report) => sum + report.anonymousConnections, 0),

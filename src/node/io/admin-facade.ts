@@ -44,7 +44,6 @@ export function adminFacade(parts: AdminFacadeParts): Omit<ClientFacade, 'execut
     scan: async (request, ms) => await running().scan(request, ms),
     changes: async (request, ms, { reader }) => await running().changes(request, ms, reader),
     security: () => running().security,
-    checkRouterSupport: async () => await running().security.checkRouterSupport(),
     forward: async (name, call, ms) => {
       if (call.method === PART_METHOD)
         throw new KvError('KV_FORBIDDEN', 'only a node may send the steps of a backup');

@@ -22,7 +22,6 @@ import type { NodeTls } from '../../env/tls.js';
 import { startedInBatches } from '../../pacing/incremental.js';
 import { joinedView } from '../joined-view.js';
 import { clusterWallMs } from '../metadata/cluster-time.js';
-import { refuseUnreadable } from '../metadata/older-members.js';
 import { membersHash } from '../reports/brief-report.js';
 import type { ContextParts } from '../services.js';
 import { dialTargets, missingTrust, type NodeTrust } from './sampled-checks.js';
@@ -62,7 +61,7 @@ export class SecurityAdmin {
 
   /**
    * Moves the cluster one stage forward or back. Does nothing if it is at that stage.
-   * @throws KvError KV_STAGE_REFUSED; KV_PLAN_REFUSED if a node is too old; KV_NO_VOTER_MAJORITY
+   * @throws KvError KV_STAGE_REFUSED; KV_NO_VOTER_MAJORITY
    */
   async setStage(
     request: StageRequest,
@@ -126,11 +125,6 @@ export class SecurityAdmin {
     return { epoch: view.metadata.epoch };
   }
 
-  /** Older nodes refuse a router's certificate, and cannot revoke it. @throws KvError KV_PLAN_REFUSED */
-  async checkRouterSupport(): Promise<void> {
-    await refuseUnreadable(this.#parts, joinedView(this.#parts.metadata).metadata, 'routers');
-  }
-
   /** Reads this node's certificate files, then dials each of the other nodes over TLS. */
   async check(nodeIds: readonly NodeId[]): Promise<TlsCheck> {
     const { tls, ownId } = this.#parts;
@@ -169,7 +163,6 @@ export class SecurityAdmin {
     remainingMs: number,
   ): Promise<string[]> {
     const { ownId, liveness } = this.#parts;
-    await refuseUnreadable(this.#parts, state, 'security');
     const isDown = ({ nodeId }: Member): boolean =>
       nodeId !== ownId && liveness.stateOf(nodeId) === 'down';
     const up = membersOf(state).filter((member) => !isDown(member));

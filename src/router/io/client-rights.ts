@@ -1,11 +1,8 @@
 import type { Dispatcher } from '../../client/operations/dispatcher.js';
-import type { ClientConnection } from '../../client/transport.js';
 import { KvError } from '../../core/errors.js';
-import { isMissingMethod } from '../../core/features.js';
 import { LIMITS } from '../../core/limits.js';
 import {
   RECHECK_PROOFS_MAX,
-  type LoginCalls,
   type LoginRequest,
   type RecheckedLogins,
 } from '../../core/security/login-calls.js';
@@ -29,8 +26,6 @@ export interface ClientRightsParts {
   readonly dispatcher: Dispatcher;
   /** Differs between workers, so that they spread over the nodes. */
   readonly workerId: string;
-  /** False for a router whose clients nodes see as the anonymous router itself. */
-  readonly hasCertificate: boolean;
   readonly anonymousClients: () => readonly AnonymousClient[];
   /** Called when a login, or the router itself, is no longer accepted. */
   readonly ended: () => void;
@@ -124,11 +119,12 @@ export class ClientRights {
 
   /** Returns whether more proofs can be rechecked at once. */
   async #recheck(): Promise<boolean> {
-    const { clock, dispatcher, workerId } = this.#parts;
+    const { clock, dispatcher, workerId, anonymousClients } = this.#parts;
     const outdated = this.#listOutdated().slice(0, RECHECK_PROOFS_MAX);
+    const proofs = outdated.map(({ proof }) => proof);
     const sentMs = clock.monotonicMs();
-    const end = await askNodes(dispatcher, workerId, (logins, node) =>
-      this.#ask(logins, node, outdated),
+    const end = await askNodes(dispatcher, workerId, (logins) =>
+      logins.recheck({ proofs, anonymousClients: anonymousClients() }, ROUTER_LIMITS.heartbeatMs),
     );
     if ('error' in end) {
       if (!end.isRefusal) return false;
@@ -148,24 +144,6 @@ export class ClientRights {
       this.#update(one, { epoch: cluster.epoch, rights: reported });
     }
     return this.#listOutdated().length > 0;
-  }
-
-  async #ask(
-    logins: LoginCalls,
-    node: ClientConnection,
-    outdated: readonly ProofRights[],
-  ): Promise<RecheckedLogins> {
-    const { hasCertificate, anonymousClients } = this.#parts;
-    const { heartbeatMs } = ROUTER_LIMITS;
-    const proofs = outdated.map(({ proof }) => proof);
-    try {
-      return await logins.recheck({ proofs, anonymousClients: anonymousClients() }, heartbeatMs);
-    } catch (error) {
-      if (hasCertificate || !isMissingMethod(error)) throw error;
-      // An older node can serve a router that needs no logins. This shows whether it still does.
-      const { epoch } = await node.describe(heartbeatMs);
-      return { epoch, stage: 'off', auditsData: false, rights: [] };
-    }
   }
 
   #listOutdated(): ProofRights[] {

@@ -27,13 +27,13 @@ export interface NodesFailed {
 export async function askNodes<T>(
   dispatcher: Dispatcher,
   affinity: string,
-  call: (logins: LoginCalls, node: ClientConnection) => Promise<T>,
+  call: (logins: LoginCalls) => Promise<T>,
 ): Promise<{ readonly reply: T } | NodesFailed> {
   let refusal: KvError | undefined;
   const attempt = async (node: ClientConnection): Promise<{ readonly reply: T } | NodesFailed> => {
     const { logins } = node;
     assert(logins !== undefined, "a router's transport can check logins");
-    return { reply: await dispatcher.ranking.track(node, () => call(logins, node)) };
+    return { reply: await dispatcher.ranking.track(node, () => call(logins)) };
   };
   return await failOver(nodesFor(dispatcher, affinity).slice(0, ATTEMPTS), attempt, {
     isOver: () => dispatcher.calls.isClosed,

@@ -1,5 +1,4 @@
 import { KvError } from '../../core/errors.js';
-import { isMissingMethod, waitsForUpgrade } from '../../core/features.js';
 import { HandshakeError } from '../../core/security/handshake-error.js';
 
 /**
@@ -20,12 +19,9 @@ export function routerRefusal(error: KvError, node = 'a node'): KvError | undefi
           : message;
     return new KvError('KV_TLS_FAILED', text, { cause: error });
   }
-  // The router has checked its own subject, so only an older node can object to it.
-  if (isMissingMethod(error) || reason === 'bad-subject') return waitsForUpgrade([node], 'routers');
   if (reason === 'bad-certificate')
     return refusal(`${node} refused the router: ${brief}. Install a new one in --tls-dir`);
-  if (code === 'KV_FORBIDDEN') return refusal(`${node} refused the router: ${message}`);
-  return code === 'KV_PLAN_REFUSED' ? error : undefined;
+  return code === 'KV_FORBIDDEN' ? refusal(`${node} refused the router: ${message}`) : undefined;
 }
 
 export function refusal(message: string): KvError {

@@ -117,7 +117,6 @@ export class RouterSecurity {
       tasks: this.#tasks,
       dispatcher: running.dispatcher,
       workerId: toHex(running.dispatcher.context.random.bytes(8)),
-      hasCertificate: this.#directory !== undefined,
       anonymousClients: () => this.#anonymousClients(),
       ended: () => this.#review(),
     });

@@ -116,7 +116,7 @@ async function loseVolume(name: string): Promise<void> {
 }
 
 describe('a cluster under load keeps every quorum', { timeout: TEST_MS }, () => {
-  it('as it moves from 0.3.0 to the plain manifest and to Helm, and grows', async () => {
+  it('as it is upgraded from the previous manifest, moves to Helm, and grows', async () => {
     await platform.manual('install', 0, -1);
     await site.shell('kubectl apply -f ~/old-kv.yaml');
     await cluster.startLoad(3);
@@ -124,13 +124,13 @@ describe('a cluster under load keeps every quorum', { timeout: TEST_MS }, () => 
     const before = await ids();
     const apply = () => site.shell('kubectl apply -f deploy/kubernetes/kv.yaml');
     const outages = await cluster.outagesOf(() =>
-      apply().then(() => platform.manual('from-the-manifests-of-030', 1)),
+      apply().then(() => platform.manual('upgrade', 1)),
     );
     expect(outages.map(String).sort()).toEqual(['kv-0', 'kv-1', 'kv-2']);
     expect(await ids()).toEqual(before);
 
     const grow = async (): Promise<void> => {
-      await platform.manual('from-the-manifests-of-030', 0, 1);
+      await site.shell('helm install kv deploy/helm --take-ownership --server-side=false');
       await site.shell('kv cert node kv-0');
       await platform.manual('grow');
       await expect(apply()).rejects.toThrow(/there are 5 pods, and kv-[34] may hold data/);

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { chmodSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { expect } from 'vitest';
-import { earlierBuild, RELEASE_0_3_0, RELEASES } from '../../support/processes/earlier-build.js';
+import { earlierBuild, RELEASES } from '../../support/processes/earlier-build.js';
 import { Stage } from '../../support/processes/stage.js';
 import { ROOT } from '../../support/processes/staged-process.js';
 import { buildsParent, checkoutImage } from '../image.js';
@@ -10,6 +10,8 @@ import { commandsOf, Site } from '../site.js';
 import { tool } from '../tools.js';
 import { ControlPlane } from './control-plane.js';
 import { Kubelet } from './kubelet.js';
+
+const PREVIOUS = RELEASES['0.9.0'];
 
 /** Kubernetes for the tests of one file. */
 export class Platform {
@@ -24,18 +26,19 @@ export class Platform {
     this.images = { kv: join(site.image.root, 'usr/local/bin') };
   }
 
-  /** The operator has kubectl, Helm, `~/old-*.yaml` of 0.3.0, and the chart of 0.4.0 in `~/0.4.0`. */
+  /** The operator has kubectl, Helm, and the previous release's `~/old-kv.yaml` and `~/old-chart`. */
   static async create(): Promise<Platform> {
     const stage = new Stage(buildsParent());
     const site = await Site.create(stage, await checkoutImage(stage));
     for (const name of ['kubectl', 'helm'])
       linkProgram(tool(name), join(site.image.root, 'usr/local/bin', name));
     const git = (...words: string[]) => execFileSync('git', words, { cwd: ROOT });
-    for (const file of ['kv.yaml', 'router.yaml']) {
-      const text = String(git('show', `${RELEASE_0_3_0}:deploy/kubernetes/${file}`));
-      writeFileSync(join(site.home, `old-${file}`), text.replace('image: kv', 'image: kv:0.3.0'));
-    }
-    const input = git('archive', '--prefix=0.4.0/', `${RELEASES['0.4.0']}:deploy/helm`);
+    const manifest = String(git('show', `${PREVIOUS}:deploy/kubernetes/kv.yaml`));
+    writeFileSync(
+      join(site.home, 'old-kv.yaml'),
+      manifest.replaceAll('image: kv', 'image: kv:old'),
+    );
+    const input = git('archive', '--prefix=old-chart/', `${PREVIOUS}:deploy/helm`);
     execFileSync('tar', ['-xf', '-', '-C', site.home], { input });
     writeFileSync(join(site.home, 'values.yaml'), '');
     return new Platform(site);
@@ -48,12 +51,12 @@ export class Platform {
     return this.#kubelet;
   }
 
-  /** Adds the image `kv:0.3.0`. */
+  /** Adds the previous release as the image `kv:old`. */
   async addOldImage(): Promise<void> {
-    const [launcher, bin] = [await earlierBuild(RELEASE_0_3_0), this.site.directory(0o755)];
+    const [launcher, bin] = [await earlierBuild(PREVIOUS), this.site.directory(0o755)];
     chmodSync(join(launcher, '../..'), 0o755);
     linkProgram(launcher, join(bin, 'kv'));
-    this.images['kv:0.3.0'] = bin;
+    this.images['kv:old'] = bin;
   }
 
   /** Runs the commands of a section of the manual, or a slice of them. */
@@ -68,10 +71,9 @@ export class Platform {
   }
 }
 
-/** Returns the commands of a section of the manual. One that names a release is about that release. */
+/** Returns the commands of a section of the manual. */
 export function linesOf(section: string): string[] {
-  const page = /\d$/.test(section) ? 'reference/older-releases' : 'operating/kubernetes';
-  return commandsOf(`docs/${page}.md#${section}`).split('\n');
+  return commandsOf(`docs/operating/kubernetes.md#${section}`).split('\n');
 }
 
 /** Links to a program of the checkout, as sandboxes see it. */

@@ -5,7 +5,7 @@ import type { Site } from '../site.js';
 import { POLL, ZONE_LABEL, type ControlPlane } from './control-plane.js';
 import type { Kubelet } from './kubelet.js';
 import { OPTIONS, type Pod } from './objects.js';
-import { linesOf, Platform } from './platform.js';
+import { Platform } from './platform.js';
 import { PodSandbox } from './pod.js';
 
 const APPS = '/apis/apps/v1/namespaces/storage';
@@ -114,27 +114,21 @@ describe('Helm', { timeout: 400_000 }, () => {
     await expectToKeep('grown', seven, `${upgrade} --force-conflicts`);
   });
 
-  it('upgrades a release of chart 0.4.0 with patches, as Helm 3 does, and goes back', async () => {
-    await site.shell(`helm install old ~/0.4.0 --server-side=false --set settings.vnodes=8
+  it('upgrades the previous chart with patches, as Helm 3 does, and goes back', async () => {
+    await site.shell(`helm install old ~/old-chart --server-side=false --set settings.vnodes=8
     helm upgrade old deploy/helm --set replicas=3; kubectl scale statefulset old --replicas 5`);
     const five = await idsOnceThereAre(5, 'old');
     await expectToKeep('old', five, 'helm rollback old 2');
-    expect(await refusal('helm rollback old 1')).toContain('--set replicas=null');
-    const goBack = linesOf('a-revision-of-chart-040').slice(0, 2).join('\n');
-    await expectToKeep('old', five, goBack.replaceAll(' kv ', ' old '));
+    await expectToKeep('old', five, 'helm rollback old 1');
     expect((await specOf('old')).template.spec.containers[0].env).toContainEqual({
       name: 'KV_NODE_VNODES',
       value: '8',
     });
   });
 
-  it('takes over five pods of 0.3.0, guards them and finds them again', async () => {
-    await site.shell(`kubectl apply -f ~/old-kv.yaml -f ~/old-router.yaml
-    kubectl scale statefulset kv --replicas 5
-    kubectl apply --dry-run=server -f deploy/kubernetes
-    echo 'router: { enabled: true }' >~/values.yaml`);
+  it('guards five pods, and finds them again', async () => {
+    await site.shell('helm install kv deploy/helm; kubectl scale statefulset kv --replicas 5');
     const before = await idsOnceThereAre(5, 'kv');
-    await platform.manual('from-the-manifests-of-030', 0, 1);
     const scale = 'kubectl scale statefulset kv --dry-run=server --replicas';
     await expect.poll(() => refusal(`${scale} 4`), POLL).toContain('kv-4 may hold data');
     await site.shell(`${scale} 0; kubectl label pod kv-4 kv/left=true`);

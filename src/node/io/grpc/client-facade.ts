@@ -14,8 +14,6 @@ export interface ClientFacade extends DataFacade {
   readonly users?: () => UserAdmin;
   /** Serves kv.v1.Security. @throws KvError while the node is starting */
   readonly security?: () => SecurityAdmin;
-  /** Checks that every member accepts routers' certificates. @throws KvError KV_PLAN_REFUSED */
-  readonly checkRouterSupport?: () => Promise<void>;
   /** Forwards a call to the node with this name or id. @throws KvError if the call was not sent */
   readonly forward: (node: string, call: AdminCall, remainingMs: number) => Promise<ForwardResult>;
 }

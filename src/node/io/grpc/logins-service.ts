@@ -1,5 +1,5 @@
 import { badUsage } from '../../../core/errors.js';
-import { authorize, authorizeNeed } from '../../../core/security/authorize.js';
+import { authorizeNeed } from '../../../core/security/authorize.js';
 import { Caller, type MetadataSource } from '../../../core/security/caller.js';
 import { RECHECK_PROOFS_MAX, type LoginRequest } from '../../../core/security/login-calls.js';
 import { proofText } from '../../../core/security/routed-caller.js';
@@ -22,21 +22,17 @@ const ADDRESS = /^(\S{1,72}):\d{1,5}$/;
 
 /** Serves kv.v1.Logins on the listener. */
 export function addLoginsService(env: ClientServiceEnv, parts: LoginsParts): void {
-  const { gate, facade, listener, clock } = env;
+  const { gate, listener, clock } = env;
   const epoch = (): number => parts.metadata()?.epoch ?? 0;
-  const recheck: LoginsServer['recheckLogins'] = unary(env, async ({ proofs }, _ms, { caller }) => {
+  const recheck: LoginsServer['recheckLogins'] = unary(env, ({ proofs }, _ms, { caller }) => {
     if (proofs.length > RECHECK_PROOFS_MAX)
       throw badUsage(`a recheck can have ${RECHECK_PROOFS_MAX} proofs`);
-    const isRouter = caller.asRouter() !== undefined;
-    if (isRouter) await facade.checkRouterSupport?.();
-    // A router that was revoked during the wait must not take its refusal for its clients'.
-    const refusal = authorize(caller, 'report');
-    if (refusal !== undefined) throw refusal;
     const clients = gate.routedBy(caller);
     const rights = proofs.map((key) => clients.callerOf({ key, address: '' }).rights());
     const { stage, audit } = securityOf(parts.metadata());
     const auditsData = (audit?.data ?? 'off') !== 'off';
-    return { epoch: epoch(), stage, auditsData, rights: rights.map(rightsToMessage) };
+    const reply = { epoch: epoch(), stage, auditsData, rights: rights.map(rightsToMessage) };
+    return Promise.resolve(reply);
   });
   listener.server.addService(LoginsService, {
     checkLogin: unary(env, async (request, _ms, by) => {

@@ -36,7 +36,6 @@ async function loggedIn() {
     clock,
     dispatcher,
     workerId: 'w1',
-    hasCertificate: true,
     anonymousClients: () => [],
     ended: () => undefined,
   });
