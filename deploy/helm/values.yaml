@@ -108,7 +108,8 @@ networkPolicy:
 monitoring:
   enabled: false
   labels: {}
-  # A Secret with a reader's ca.crt, tls.crt and tls.key. Without it, /metrics needs no login.
+  # A Secret with a reader's ca.crt, tls.crt and tls.key. To open /metrics to every pod instead, set
+  # `metrics-access: open` under `settings`.
   certificateSecret: ''
   # --set-file monitoring.rules=deploy/prometheus/kv-rules.yml
   rules: ''

@@ -30,8 +30,9 @@
 {{- if $isShared }}{{ $_ = set $settings "host" "$(MACHINE)" }}{{ end }}
 {{- if $zones.label }}{{ $_ = set $settings "config" "/tmp/zone.toml" }}{{ end }}
 {{- if .Values.redis.enabled }}{{ $_ = set $settings "redis-listen" "[::]:6379" }}{{ end }}
-{{- if and .Values.monitoring.enabled (not .Values.monitoring.certificateSecret) }}
-{{- $_ = set $settings "metrics-access" "open" }}
+{{- $isOpen := eq (get (.Values.settings | default dict) "metrics-access" | toString) "open" }}
+{{- if and .Values.monitoring.enabled (not .Values.monitoring.certificateSecret) (not $isOpen) }}
+{{- fail "monitoring needs a login for /metrics: set monitoring.certificateSecret, or let every pod read them with settings.metrics-access=open" }}
 {{- end -}}
 
 # Gives each pod its name. The pods wait for each other, so the names must resolve before they are ready.

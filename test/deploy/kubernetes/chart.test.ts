@@ -50,7 +50,8 @@ it.for([
   ['tls.issuer.kind=Issuer', 'name'],
   ['tls.trustBundle=roots', 'needs tls.issuer'],
   ['tls.issuers.user.name=vault', 'needs tls.issuer'],
-  [`monitoring.enabled=true,monitoring.rules=${RULES}`, '--set-file'],
+  ['monitoring.enabled=true', 'settings.metrics-access=open'],
+  [`monitoring.enabled=true,settings.metrics-access=open,monitoring.rules=${RULES}`, '--set-file'],
 ] as const)('the chart refuses %s', async ([value, named]) => {
   const { code, stderr } = await endOf(helm(`template kv deploy/helm --set ${value}`));
   expect(code).toBe(1);
@@ -135,7 +136,7 @@ it('a router gets its zone as its rack, under an account of its own', async () =
 });
 
 it('an image, a label and a release stay text, although YAML would read them otherwise', async () => {
-  const flags = `--set ${OPTIONS},monitoring.enabled=true --set-string image=1.10,zones.label=007`;
+  const flags = `--set ${OPTIONS},monitoring.enabled=true,settings.metrics-access=open --set-string image=1.10,zones.label=007`;
   const text = await outputOf(helm(`template true deploy/helm ${flags}`));
   const values = JSON.stringify(parseAllDocuments(text).map((one) => one.toJS() as unknown));
   expect(values).toContain('"image":"1.10"');
