@@ -1,6 +1,5 @@
 import { asKvError, badUsage, KvError } from '../../core/errors.js';
 import { awaitedShortage } from '../../host/descriptors.js';
-import { isOpenToOthers } from '../../host/directories.js';
 import { lowerCompactor } from '../../host/compactor-priority.js';
 import { loadNativeChecksum } from '../../host/native-checksum.js';
 import { loadNativeSnappy } from '../../host/native-snappy.js';
@@ -9,11 +8,11 @@ import { reloadAtHangup, runDaemon, type DaemonEnd } from '../../server/process/
 import { tuneHeap } from '../../server/process/heap.js';
 import { processLog } from '../../server/process/process-log.js';
 import type { RawSettings } from '../../server/settings/gather-settings.js';
-import { shellQuote } from '../../stdx/shell-words.js';
 import { LateTableDamage } from '../../store/api/open.js';
 import { LevelDisk } from '../../store/io/api.js';
 import { readRestoreNote } from '../backup/restore-note.js';
 import { readIdentity } from '../identity/identity-file.js';
+import { closeFolders } from '../security/io/private-folders.js';
 import { abandonCompaction, withoutCompaction } from './bounded-stop.js';
 import { namedTilde, nodeConfig, type NodeConfig } from './config/node-config.js';
 import { isRevocation } from './seeds.js';
@@ -106,10 +105,7 @@ export async function runNode(options: RunOptions): Promise<DaemonEnd> {
   stopListening?.();
   process.once('exit', abandonHungThreads).once('exit', abandonCompaction);
   const end = runDaemon({ log, drain: () => withoutCompaction(drain(), log), failed });
-  if (await isOpenToOthers(config.dataDir))
-    log.warn(
-      `the data directory is open to other accounts on this machine: close it with chmod o-rwx ${shellQuote(config.dataDir)}`,
-    );
+  await closeFolders(config.dataDir, log);
   return await end;
 }
 

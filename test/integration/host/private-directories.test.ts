@@ -1,7 +1,9 @@
-import { chmodSync, readdirSync, statSync } from 'node:fs';
+import { chmodSync, mkdirSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { isOpenToOthers } from '../../../src/host/directories.js';
+import { closeFolders } from '../../../src/node/security/io/private-folders.js';
+import { LogRecorder } from '../../../src/sim/recorders.js';
 import { LevelDisk } from '../../../src/store/io/level/level-disk.js';
 import { temporaryDir } from '../../support/temporary-dir.js';
 
@@ -44,4 +46,20 @@ it('an open directory keeps its mode, but its new folders are closed', async () 
   chmodSync(dataDir, 0o755);
   expect(await modesOfStore(dataDir, 0o022)).toEqual([0o700]);
   expect(await isOpenToOthers(dataDir)).toBe(true);
+});
+
+it("a node closes its folders in a copied directory, and leaves what is not kv's", async () => {
+  const dataDir = temporaryDir();
+  const paths = ['meta', 'shard-0', 'log-0', 'audit', 'other', '.'].map((name) =>
+    join(dataDir, name),
+  );
+  for (const path of paths) {
+    mkdirSync(path, { recursive: true });
+    chmodSync(path, 0o755);
+  }
+
+  await closeFolders(dataDir, new LogRecorder().logger('n1'));
+
+  const modes = paths.map((path) => statSync(path).mode & 0o777);
+  expect(modes).toEqual([0o750, 0o750, 0o750, 0o750, 0o755, 0o755]);
 });
