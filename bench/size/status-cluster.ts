@@ -51,8 +51,6 @@ export interface ClusterShape {
   readonly isBlocked?: (observer: number, member: number) => boolean;
   /** A member's data centre. By default all are in dc1. */
   readonly dcOf?: (member: number) => string;
-  /** Whether a member runs release 0.2.0, which always sends a complete report. */
-  readonly isOld?: (member: number) => boolean;
 }
 
 const RACKS = 3;
@@ -230,8 +228,7 @@ export class StatusCluster {
       body: metaRequestBody(request),
     });
     const received = metaRequestOf(Request.decode(sent.finish()).body);
-    const isBrief = received.kind === 'report' && this.#shape.isOld?.(at) !== true;
-    const bytes = this.#reply(at, isBrief ? received.brief : undefined);
+    const bytes = this.#reply(at, received.kind === 'report' ? received.brief : undefined);
     this.traffic.bytes += bytes.length;
     return await Promise.resolve(metaReplyOf(MetaResponse.decode(bytes).body as MetaReplyBody));
   }

@@ -1,7 +1,6 @@
 import { Flags } from '@oclif/core';
 import { ClientCommand } from '../cli/client-command.js';
 import { durationFlag, KEY_FLAGS } from '../cli/flags.js';
-import { explainOlderNode } from '../cli/errors/older-node.js';
 import { hotFacts, renderHot } from '../cli/hot/render-hot.js';
 import { HOT_LIMITS } from '../core/hot/hot-limits.js';
 import { hotQueryRefusal } from '../core/hot/hot-views.js';
@@ -45,10 +44,7 @@ With --since, each row shows the busiest 10 seconds of its key. Nodes remember t
     const refusal = hotQueryRefusal(query);
     if (refusal !== undefined) throw refusal;
     const view = await this.withClient(flags, (client) =>
-      explainOlderNode(
-        'hot',
-        client.askAny((node, ms) => node.hot(query, ms)),
-      ),
+      client.askAny((node, ms) => node.hot(query, ms)),
     );
     const shown = { view, query, encoding: flags['key-encoding'] };
     await this.print({ ...hotFacts(shown), text: (options) => renderHot(shown, options) });

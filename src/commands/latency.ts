@@ -3,7 +3,6 @@ import { ClientCommand, whileRead } from '../cli/client-command.js';
 import { WatchText } from '../cli/cluster/watch-text.js';
 import { FailoverClient } from '../cli/failover-client.js';
 import { durationFlag } from '../cli/flags.js';
-import { clusterLatency } from '../cli/latency/fetch-latency.js';
 import { latencyFacts, renderLatency } from '../cli/latency/render-latency.js';
 import { fetchSlow, renderSlow, slowFacts } from '../cli/latency/slow-list.js';
 import { repeatPoll } from '../cli/poll.js';
@@ -69,7 +68,7 @@ Nodes keep their measurements for an hour, or until they restart.`;
         });
         return;
       }
-      const view = await clusterLatency(client, query);
+      const view = await client.askAny((node, ms) => node.latency(query, ms));
       await this.print({
         ...latencyFacts(view),
         text: (options) => place(renderLatency(view, options)),

@@ -126,7 +126,7 @@ With --until, --timeout sets how long to wait (default: 10m). The command exits 
   }
 
   async #fetch(client: KvClient): Promise<StatusView> {
-    return await withAllJobs(client, await client.status({ complete: this.wantsJson }));
+    return withAllJobs(await client.status({ complete: this.wantsJson }));
   }
 
   /** The client does not poll the default endpoints itself. */
@@ -164,10 +164,7 @@ With --until, --timeout sets how long to wait (default: 10m). The command exits 
       return await run((signal) =>
         watchStatus(
           {
-            fetch: async () => {
-              const view = await client.status({ complete: this.wantsJson });
-              return await client.use((one) => withAllJobs(one, view));
-            },
+            fetch: async () => withAllJobs(await client.status({ complete: this.wantsJson })),
             intervalMs: flags.interval ?? INTERVAL_MS,
             until,
             nodes: flags.nodes,

@@ -20,21 +20,10 @@ import type { NodeReport } from './views/node-views.js';
 import type { RememberedRouter } from './views/router-views.js';
 
 /**
- * The supported wire versions, sent in every hello.
- *
- * - 2 adds metadata log recovery and reports the log's history.
- * - 3 adds range scans.
- * - 4 adds forwarded admin calls.
- * - 5 adds writes that a replica forwards within its data centre, the counts of hot keys, and
- *   `reportsNew`.
- * - 6 adds runs of records in repairs and copies.
- *
- * A node only receives requests that its versions support. Fields that older nodes ignore are sent
- * to all.
+ * The supported wire versions, sent in every hello. A new kind of request needs a new version, and
+ * goes only to nodes that have it. A new field needs none, because a receiver ignores unknown ones.
  */
-export const WIRE_VERSION = { min: 1, max: 6 } as const;
-
-export const RUNS_SINCE = 6;
+export const WIRE_VERSION = { min: 6, max: 6 } as const;
 
 /** The handshake that both peers send on every connection. */
 export interface Hello {
@@ -108,9 +97,6 @@ export interface WriteRequest {
   readonly reportsNew?: true | undefined;
 }
 
-/** The first wire version that honours `reportsNew`. */
-export const REPORTS_NEW_SINCE = 5;
-
 /** Asks a replica for its record, or only for the version and checksum. */
 export interface ReadRequest {
   readonly kind: 'read';
@@ -160,9 +146,6 @@ export type DataRequest =
   | DiscardRequest
   | AssignRequest
   | SerialRequest;
-
-/** The first wire version that forwards writes. */
-export const FORWARDING_SINCE = 5;
 
 /** A replica that gets a write through a forwarder in its data centre. */
 export interface ForwardTarget {
@@ -348,11 +331,11 @@ export type MetaRequest =
       /** Asks for these measurements instead. A node before 0.6.0 still sends its report. */
       readonly latency?: readonly LatencyWindow[] | undefined;
     }
-  /** Asks the receiver to dial these nodes over TLS. Requires the `security` feature. */
+  /** Asks the receiver to dial these nodes over TLS. */
   | { readonly kind: 'tls-check'; readonly nodeIds: readonly NodeId[] }
-  /** Asks for the counts of the receiver's busiest keys. Requires `HOT_COUNTS_SINCE`. */
+  /** Asks for the counts of the receiver's busiest keys. */
   | { readonly kind: 'hot-counts'; readonly query: HotCountsQuery }
-  /** A forwarded admin call. Requires wire version `ADMIN_CALLS_SINCE`. */
+  /** A forwarded admin call. */
   | { readonly kind: 'admin'; readonly call: AdminCall };
 
 /** The peers that the author of a report cannot dial for one cause. */
@@ -383,12 +366,6 @@ export interface AdminCall {
   /** See `Requester`. */
   readonly wantsNotice?: boolean | undefined;
 }
-
-/** The first wire version that supports `admin`. */
-export const ADMIN_CALLS_SINCE = 4;
-
-/** The first wire version that supports `hot-counts`. */
-export const HOT_COUNTS_SINCE = 5;
 
 export type MetaReply =
   | { readonly kind: 'promised'; readonly accepted: AcceptedEntry | undefined }

@@ -79,7 +79,7 @@ export interface PeerLink {
   data(request: DataRequest, remainingMs: number, done: (reply: DataReply) => void): void;
   /**
    * Like `data`, and the peer also forwards the request to the targets. It is sent once, and each
-   * target gets its own reply or failure. Requires wire version `FORWARDING_SINCE`.
+   * target gets its own reply or failure.
    */
   forward(call: ForwardCall, done: (reply: DataReply) => void): void;
   /** @throws KvError KV_UNREACHABLE, KV_OVERLOADED, or the code with which the peer refused. */

@@ -27,28 +27,17 @@ export function noKeysText({ sinceMs = HOT_LIMITS.periodMs, namespace }: HotQuer
 
 /** The nodes that a view lacks for one cause. */
 export interface UncountedGroup {
-  readonly cause: string;
   readonly nodes: readonly string[];
   readonly reason: string;
   /** One line with the names and the reason. */
   readonly text: string;
 }
 
-const REASONS: ReadonlyMap<string, string> = new Map([
-  ['down', 'down'],
-  ['too-old', 'an older version of kv does not count hot keys'],
-]);
-
 /** Groups the nodes whose operations a view does not include. */
 export function uncountedGroups({ uncounted }: HotView): UncountedGroup[] {
   return [...new Set(uncounted.map(({ cause }) => cause))].map((cause) => {
     const nodes = uncounted.filter((one) => one.cause === cause).map(({ node }) => node);
-    const reason = REASONS.get(cause) ?? 'no response';
-    return {
-      cause,
-      nodes,
-      reason,
-      text: `the rates do not include ${namesText(nodes)}: ${reason}`,
-    };
+    const reason = cause === 'down' ? 'down' : 'no response';
+    return { nodes, reason, text: `the rates do not include ${namesText(nodes)}: ${reason}` };
   });
 }

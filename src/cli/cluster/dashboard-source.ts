@@ -7,7 +7,6 @@ import type { ScanOptions } from '../../client/scan.js';
 import type { Endpoint } from '../../client/transport.js';
 import type { AdminCalls } from '../../core/admin-calls.js';
 import { KvError } from '../../core/errors.js';
-import { isMissingMethod } from '../../core/features.js';
 import type { HotQuery, HotView } from '../../core/hot/hot-views.js';
 import type { LatencyQuery, LatencyView } from '../../core/latency/latency-views.js';
 import { userNamespaces } from '../../core/metadata/restart-lease.js';
@@ -34,9 +33,7 @@ import type {
   TickSource,
 } from '../../tui/source.js';
 import { nodeJobs } from '../../wording/job-progress.js';
-import { explainOlderNode } from '../errors/older-node.js';
 import { jobsOfNode } from '../job/job-list.js';
-import { clusterLatency } from '../latency/fetch-latency.js';
 import { fetchOwners } from '../ring/fetch-owners.js';
 import { requireOperator, runEmbedded } from './embedded-command.js';
 import { FollowedFeed } from './followed-feed.js';
@@ -177,19 +174,11 @@ export class DashboardSource implements TickSource {
   }
 
   async hot(query: HotQuery, node: SourceNode | undefined): Promise<HotView> {
-    return await explainOlderNode(
-      'hot',
-      this.#query(node, (one, ms) => one.hot(query, ms)),
-    );
+    return await this.#query(node, (one, ms) => one.hot(query, ms));
   }
 
   async latency(query: LatencyQuery, node: SourceNode | undefined): Promise<LatencyView> {
-    try {
-      return await this.#query(node, (one, ms) => one.latency(query, ms));
-    } catch (error) {
-      if (!isMissingMethod(error)) throw error;
-      return await clusterLatency(this.#client(), query);
-    }
+    return await this.#query(node, (one, ms) => one.latency(query, ms));
   }
 
   async storage(node: SourceNode): Promise<StorageView> {

@@ -1,6 +1,5 @@
 import type { Config } from '@oclif/core';
 import type { KvClient } from '../../client/client.js';
-import { isMissingMethod } from '../../core/features.js';
 import { missingRole } from '../../core/security/authorize.js';
 import { assert } from '../../stdx/assert.js';
 import type { CommandCall } from '../../tui/source.js';
@@ -79,13 +78,7 @@ export async function runEmbedded(
 export async function requireOperator(client: KvClient): Promise<void> {
   const user = await client.askAny(async ({ users }, ms) => {
     assert(users !== undefined, 'a gRPC connection has the user calls');
-    try {
-      return (await users.whoAmI(ms)).user;
-    } catch (error) {
-      // A release without users has no roles.
-      if (isMissingMethod(error)) return undefined;
-      throw error;
-    }
+    return (await users.whoAmI(ms)).user;
   });
   const roles = user?.grants.filter((one) => one.allNamespaces).map(({ role }) => role) ?? [];
   if (user !== undefined && !roles.includes('operator') && !roles.includes('admin'))

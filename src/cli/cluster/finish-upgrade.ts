@@ -1,17 +1,13 @@
 import type { KvClient } from '../../client/client.js';
-import { FEATURES, waitsForUpgrade } from '../../core/features.js';
 import { assert } from '../../stdx/assert.js';
 import { describedEndpoint } from '../member-endpoint.js';
 
 /**
- * Allows the early purge. The node checks that all others are up and upgraded.
- * @throws KvError KV_PLAN_REFUSED, KV_SETTING_REFUSED, KV_NO_VOTER_MAJORITY
+ * Allows the early purge. The node checks that all others are up.
+ * @throws KvError KV_SETTING_REFUSED, KV_NO_VOTER_MAJORITY
  */
 export async function finishUpgrade(client: KvClient): Promise<void> {
   const described = await client.describe();
-  // An older node would ignore the request, and report success.
-  if ((described.formats?.metadata ?? 0) < FEATURES.earlyPurge.format)
-    throw waitsForUpgrade([described.name], 'earlyPurge');
   await client.askNode(describedEndpoint(described), (node, ms) => {
     assert(node.settings !== undefined, 'a gRPC connection has every admin method');
     return node.settings({ values: {}, dryRun: false, finishesUpgrade: true }, ms);

@@ -40,21 +40,14 @@ export function renderUpgrade(
   const done = nodes.filter(({ upgrade }) => upgrade === 'done').length;
   const wrapped = (text: string): readonly string[] =>
     wrapText(cleanText(text), tableWidth(options));
-  // Name the silent nodes once, if every feature waits for the same ones.
-  const [first] = features;
-  const isAlike = new Set(features.map(featureText)).size === 1;
-  const listed =
-    isAlike && first !== undefined && first.unconfirmed.length > 0
-      ? [{ ...first, title: 'all' }]
-      : features;
-  const featureRows = listed.map((feature) => [feature.title, featureText(feature)] as const);
-  const backRows = downgrades.map(({ release, metadataFormat, dataFormat, possible, reason }) => {
-    const formats = `metadata ${metadataFormat}, data ${dataFormat}`;
-    return [
-      release === undefined ? formats : `${formats}: ${release}`,
-      `${possible}: ${reason}`,
-    ] as const;
-  });
+  const featureRows = features.map((feature) => [feature.title, featureText(feature)] as const);
+  const backRows = downgrades.map(
+    ({ release, metadataFormat, dataFormat, possible, reason }) =>
+      [
+        `metadata ${metadataFormat}, data ${dataFormat}: ${release}`,
+        `${possible}: ${reason}`,
+      ] as const,
+  );
   const width = Math.max(...[...featureRows, ...backRows].map(([label]) => label.length)) + 2;
   const line = ([label, text]: readonly [string, string]): readonly string[] =>
     wrapText(cleanText(text), tableWidth(options) - width - 2).map(
@@ -118,8 +111,7 @@ function nextStep(view: UpgradeView, { ranges }: StatusView): string {
   const next = nodes.find(({ upgrade }) => upgrade === 'needed');
   if (next === undefined) return migrationStep(nodes) ?? 'The upgrade is complete.';
   const wait = ranges.degraded + ranges.noQuorum > 0 ? 'wait for all replicas, then ' : '';
-  const warning = next.dataFormat === 1 ? ' This converts its data and cannot be undone.' : '';
-  return `Next: ${wait}restart ${next.name} with kv ${targetRelease}.${warning}`;
+  return `Next: ${wait}restart ${next.name} with kv ${targetRelease}.`;
 }
 
 function migrationStep(nodes: readonly UpgradeNode[]): string | undefined {

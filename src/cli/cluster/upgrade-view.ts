@@ -1,6 +1,6 @@
 import { FEATURES } from '../../core/features.js';
 import { METADATA_FORMAT } from '../../core/metadata/cluster-metadata.js';
-import { EARLIER_RELEASES } from '../../core/releases.js';
+import { EARLIER_RELEASES, refuseOlder } from '../../core/releases.js';
 import type { Formats } from '../../core/views/describe-views.js';
 import type { MigrationFigures } from '../../core/views/log-views.js';
 import type { NodeView } from '../../core/views/node-views.js';
@@ -8,9 +8,6 @@ import { namesText } from '../../stdx/wording.js';
 
 /** What distinguishes one version of kv from another. */
 type Build = Pick<Formats, 'metadata' | 'data'>;
-
-export const FIRST_RELEASE: Build = { metadata: 4, data: 1 };
-export const RECORD_LOG_RELEASE: Build = { metadata: 5, data: 2 };
 
 /** The formats of a node that responded. */
 export interface NodeFormats extends Build {
@@ -38,8 +35,7 @@ export interface UpgradeFeature {
 
 /** Whether the cluster can return to an earlier version. */
 interface Downgrade {
-  /** Absent for a build between two releases. */
-  readonly release?: string | undefined;
+  readonly release: string;
   readonly metadataFormat: number;
   readonly dataFormat: number;
   readonly possible: 'yes' | 'no' | 'unknown';
@@ -54,7 +50,7 @@ export interface UpgradeView {
   readonly targetRelease: string;
   /** The newest metadata format of any node, or that of the wanted version. */
   readonly targetFormat: number;
-  /** The format that the metadata has reached. Null if no node is new enough to report it. */
+  /** The format that the metadata has reached. Null if no node responded. */
   readonly formatInUse: number | null;
   readonly nodes: readonly UpgradeNode[];
   readonly features: readonly UpgradeFeature[];
@@ -95,26 +91,19 @@ export function upgradeView(
   const features = Object.entries(FEATURES).map(([feature, { format, title }]) => ({
     feature,
     title,
-    waitsFor: namesOf(
-      nodes,
-      ({ metadataFormat, migration }) =>
-        (metadataFormat ?? format) < format || (feature === 'backup' && migration !== undefined),
-    ),
+    waitsFor: namesOf(nodes, ({ metadataFormat }) => (metadataFormat ?? format) < format),
     unconfirmed: (formatInUse ?? 0) >= format ? [] : namesOf(nodes, isUnknown),
   }));
-  const downgrades = [{ release: undefined, ...RECORD_LOG_RELEASE }, ...EARLIER_RELEASES]
-    .sort((a, b) => b.metadata - a.metadata)
-    .filter(
-      ({ release, metadata }) =>
-        responses.some((one) => one.metadata > metadata) ||
-        (release !== undefined && compareReleases(newest ?? '', release) > 0),
-    )
-    .map((build) => ({
-      release: build.release,
-      metadataFormat: build.metadata,
-      dataFormat: build.data,
-      ...verdictOn(build, nodes, formatInUse),
-    }));
+  const downgrades = EARLIER_RELEASES.filter(
+    ({ release, metadata }) =>
+      responses.some((one) => one.metadata > metadata) ||
+      compareReleases(newest ?? '', release) > 0,
+  ).map((build) => ({
+    release: build.release,
+    metadataFormat: build.metadata,
+    dataFormat: build.data,
+    ...verdictOn(build, nodes, formatInUse),
+  }));
   const complete = nodes.every(
     ({ upgrade, migration }) => upgrade === 'done' && migration === undefined,
   );
@@ -139,7 +128,8 @@ function verdictOn(
   const silent = namesOf(nodes, isUnknown);
   if (silent.length > 0)
     return { possible: 'unknown', reason: `${namesText(silent)} did not respond` };
-  return { possible: 'yes', reason: 'nothing stored needs a newer version yet' };
+  const how = refuseOlder('', build.metadata) === undefined ? '' : '; stop all nodes first';
+  return { possible: 'yes', reason: `nothing stored needs a newer version yet${how}` };
 }
 
 function isUnknown({ upgrade }: UpgradeNode): boolean {

@@ -28,16 +28,14 @@ export interface ShownHot {
 
 /** Builds the JSON of `kv hot`, and the warnings about nodes that it does not include. */
 export function hotFacts({ view, query, encoding }: ShownHot): Facts {
-  const groups = uncountedGroups(view).map(({ cause, ...group }) => ({
-    code: cause === 'too-old' ? 'KV_MIXED_RELEASES' : 'KV_UNREACHABLE',
-    ...group,
-  }));
+  const groups = uncountedGroups(view);
+  const code = 'KV_UNREACHABLE';
   return {
     viewedFrom: view.viewedFrom,
     atMs: view.atMs,
     result: hotJson(view, query, encoding),
-    warnings: groups.map(({ code, text }) => ({ code, message: text })),
-    partial: groups.flatMap(({ code, nodes, reason }) =>
+    warnings: groups.map(({ text }) => ({ code, message: text })),
+    partial: groups.flatMap(({ nodes, reason }) =>
       nodes.map((node) => ({ node, error: { code, message: reason } })),
     ),
   };

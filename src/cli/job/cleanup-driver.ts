@@ -7,7 +7,6 @@ import { queryEach } from '../each-node.js';
 import {
   detachedFrom,
   progressDisplay,
-  unknownJob,
   type FoundJob,
   type JobCall,
   type JobDriver,
@@ -22,9 +21,7 @@ export function cleanupDriver(kind: CleanupKind): JobDriver {
       client.askNode(endpoint, (node, ms) => node.storage(ms)),
     );
     const { node = name, cleanups } = responses[0] ?? {};
-    if (cleanups === undefined)
-      throw unknownJob(id, `: ${name} runs a release before 0.8.0, which does not report it`);
-    const known = [...cleanups.rows, ...cleanups.ended];
+    const known = [...(cleanups?.rows ?? []), ...(cleanups?.ended ?? [])];
     const progress = known.find((one) => one.kind === kind) ?? endedCleanup(kind, node);
     return { cluster: status.cluster, viewedFrom: node, progress, result: {}, text: () => '' };
   };

@@ -79,7 +79,7 @@ export function planJobs({ plan, preview }: Pick<TopologyView, 'plan' | 'preview
   return plan === undefined ? [] : [planJob(plan, preview), ...interruptedJobs(plan)];
 }
 
-/** A damaged store or an older release may refuse one kind, which must not hide the others. */
+/** A damaged store may refuse one kind, which must not hide the others. */
 export async function jobsOfNode(
   client: KvClient,
   endpoint: QueriedNode['endpoint'],

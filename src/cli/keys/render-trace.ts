@@ -1,4 +1,3 @@
-import { olderIsUnsent } from '../../core/older-sentences.js';
 import { parseVersion } from '../../core/version/version.js';
 import type { TraceStep, TraceView } from '../../core/views/trace-views.js';
 import { clipText, padText, textWidth } from '../../host/text-width.js';
@@ -95,11 +94,8 @@ function noteOf({ note, tookMs }: TraceStep): string {
  * Draws dots before a step and `#` while it runs. An unfinished step ends in `?`, and an unsent one
  * is blank.
  */
-function barOf(
-  { startMs, tookMs, note, unsent }: TraceStep,
-  { tookMs: totalMs, bar }: Frame,
-): string {
-  if (unsent ?? olderIsUnsent(note)) return ' '.repeat(bar);
+function barOf({ startMs, tookMs, unsent }: TraceStep, { tookMs: totalMs, bar }: Frame): string {
+  if (unsent === true) return ' '.repeat(bar);
   const scale = totalMs > 0 ? bar / totalMs : 0;
   const from = Math.min(bar - 1, Math.max(0, Math.floor(startMs * scale)));
   if (tookMs === undefined) return '.'.repeat(from).padEnd(bar, '?');

@@ -20,16 +20,11 @@ import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
 import type { Column } from '../output/table.js';
 
-const ABSENCES: Readonly<Record<string, string>> = {
-  unreachable: 'no response',
-  'too-old': 'an older version of kv',
-};
-
 /** Builds the JSON of `kv latency`, and the warnings about nodes without measurements. */
 export function latencyFacts({ viewedFrom, atMs, ...result }: LatencyView): Facts {
   const errorOf = (cause: string) => ({
-    code: cause === 'too-old' ? 'KV_MIXED_RELEASES' : 'KV_UNREACHABLE',
-    message: ABSENCES[cause] ?? cause,
+    code: 'KV_UNREACHABLE',
+    message: cause === 'unreachable' ? 'no response' : cause,
   });
   const groups = new Map<string, string[]>();
   for (const { node, cause } of result.uncounted) listAt(groups, cause).push(node);

@@ -1,6 +1,5 @@
 import type { KvClient } from '../../client/client.js';
 import { ERRORS, expected, KvError } from '../../core/errors.js';
-import { isMissingMethod } from '../../core/features.js';
 import { unknownNode } from '../../core/metadata/unknown-node.js';
 import type { DescribedNode } from '../../core/views/describe-views.js';
 import {
@@ -14,6 +13,7 @@ import {
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import { encodeKey } from '../../host/key-encoding.js';
 import { clipText, textWidth } from '../../host/text-width.js';
+import { assert } from '../../stdx/assert.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatElapsed, formatLatency } from '../../stdx/figures.js';
@@ -66,17 +66,19 @@ export async function fetchSlow(
   const errors = new Map<string, KvError>();
   let rows: Row[] = [];
   let targetMs: number | undefined;
-  const ask = async (member: DescribedNode): Promise<SlowView | KvError | undefined> =>
+  const ask = async (member: DescribedNode): Promise<SlowView | KvError> =>
     member.liveness === 'down' && query.node === undefined
       ? new KvError('KV_UNREACHABLE', 'it is down')
       : await client
-          .askNode(endpointOf(member), async (one, ms) => await one.slow?.(query, ms))
+          .askNode(endpointOf(member), (one, ms) => {
+            assert(one.slow !== undefined, 'a gRPC connection has every admin method');
+            return one.slow(query, ms);
+          })
           .catch(expected);
   await eachAtOnce(asked, VIEW_LIMITS.nodesAtOnce, async (member) => {
     const node = member.name;
     const view = await ask(member);
-    if (view === undefined || isMissingMethod(view)) errors.set(node, tooOld());
-    else if (!(view instanceof KvError)) {
+    if (!(view instanceof KvError)) {
       targetMs = view.targetMs;
       // A router whose report times out sends it to a second node.
       const fresh = view.requests.filter(
@@ -92,14 +94,9 @@ export async function fetchSlow(
   if (first !== undefined && errors.size === asked.length) throw first;
   const missing = [...errors].map(([node, { code, message }]) => ({
     node,
-    error: { code: code === 'KV_PLAN_REFUSED' ? 'KV_MIXED_RELEASES' : code, message },
+    error: { code, message },
   }));
   return { query, rows, targetMs, nodes: asked.length - errors.size, missing };
-}
-
-function tooOld(): KvError {
-  const message = 'the node runs an older version of kv that records no slow requests: upgrade it';
-  return new KvError('KV_PLAN_REFUSED', message, { hints: ['kv cluster upgrade'] });
 }
 
 /** Builds the JSON of `kv latency --slow`. */

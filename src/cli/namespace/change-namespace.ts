@@ -1,6 +1,5 @@
 import type { KvClient } from '../../client/client.js';
-import { expected, KvError } from '../../core/errors.js';
-import { waitsForUpgrade } from '../../core/features.js';
+import { expected } from '../../core/errors.js';
 import { linkWarning } from '../../core/rebalance/link-need.js';
 import type { SettingName } from '../../core/settings.js';
 import type { DescribeView } from '../../core/views/describe-views.js';
@@ -34,19 +33,11 @@ export async function changeNamespace(
   const graceMs = 'graceMs' in settings ? settings.graceMs : undefined;
   const warnings =
     typeof graceMs === 'number' ? await graceWarnings(client, described, graceMs) : [];
-  try {
-    const changed = await client.askNode(describedEndpoint(described), (node, ms) =>
-      node.changeNamespace(wanted, ms),
-    );
-    if (status) warnings.push(...feedSizeWarnings(changed.namespace, status));
-    return { warnings, ...changed };
-  } catch (cause) {
-    const reason = cause instanceof KvError ? cause.reason : undefined;
-    const lacked = (['feed', 'compression', 'limits', 'modes'] as const).find(
-      (one) => reason === `lacks-${one}`,
-    );
-    throw lacked === undefined ? cause : waitsForUpgrade([described.name], lacked);
-  }
+  const changed = await client.askNode(describedEndpoint(described), (node, ms) =>
+    node.changeNamespace(wanted, ms),
+  );
+  if (status) warnings.push(...feedSizeWarnings(changed.namespace, status));
+  return { warnings, ...changed };
 }
 
 /** Warns of a grace period that `early-purge` overrules. A node that cannot tell gives no warning. */

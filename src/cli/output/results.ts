@@ -1,6 +1,5 @@
 import type { ReadResult, WriteResult } from '../../client/client.js';
 import type { GetResult } from '../../client/get-result.js';
-import { olderWarningCode } from '../../core/older-sentences.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import { formatVersion } from '../../core/version/version.js';
 import { clustersText, type EndpointCluster } from '../../core/views/describe-views.js';
@@ -71,9 +70,8 @@ export function writtenItem(key: Uint8Array, encoding: KeyEncoding, result: Writ
 /** Returns the distinct warnings of a set of writes. */
 export function writeWarnings(results: readonly WriteResult[]): readonly Warning[] {
   const codes = new Map<string, string>();
-  for (const { warnings, warningCodes } of results)
-    for (const [at, message] of warnings.entries())
-      codes.set(message, warningCodes?.[at] ?? olderWarningCode(message));
+  for (const { warnings, warningCodes = [] } of results)
+    for (const [at, code] of warningCodes.entries()) codes.set(warnings[at] ?? '', code);
   return [...codes].map(([message, code]) => ({ code, message }));
 }
 

@@ -117,7 +117,7 @@ async function ended(
   const found = { job: jobOf(plan), changes, cluster, viewedFrom, epoch };
   const known = remembered.find(({ id }) => id === plan.id);
   if (known !== undefined) return { ...found, end: known.end };
-  // Nodes record only the last few plans, and older releases record none.
+  // Nodes record only the last few plans.
   const described = await client.askAny((node, ms) => node.describe(ms));
   const named = await client.askAny((node, ms) => node.namespaces(ms));
   // These replies may come from another node that has not seen the plan finish.

@@ -1,4 +1,3 @@
-import { amountOf, moveEstimate } from '../../core/rebalance/move-estimate.js';
 import { blockersOf } from '../../core/rebalance/plan-blockers.js';
 import { planProgress } from '../../core/rebalance/plan-progress.js';
 import { paceParts } from '../../wording/pace-text.js';
@@ -136,19 +135,15 @@ export function progressOf(
 }
 
 function previewLines(
-  { plan, streamBytesPerSecond }: TopologyView,
+  { plan }: TopologyView,
   preview: PlanPreview,
   { frame, renderOptions }: { readonly frame: PlanFrame; readonly renderOptions: RenderOptions },
 ): readonly string[] {
-  const { nodes, namespaces, checks, freed } = preview;
+  const { nodes, namespaces, checks, freed, estimate } = preview;
   const isMeasured = plan?.progress?.leftMs !== undefined;
   return [
     ...labelled('moves', [movesText(preview)], renderOptions),
-    ...labelled(
-      'takes',
-      isMeasured ? [] : takesTexts(preview, streamBytesPerSecond),
-      renderOptions,
-    ),
+    ...labelled('takes', estimate && !isMeasured ? [estimateText(estimate)] : [], renderOptions),
     ...labelled('frees', freed ? [cleanText(freedText(freed))] : [], renderOptions),
     '',
     ...renderLongTable(
@@ -169,17 +164,6 @@ function movesText(preview: PlanPreview): string {
   const { ranges, movingRanges } = preview;
   if (movingRanges === 0) return `nothing: all ${countOf(ranges, 'range')} keep their owners`;
   return `${movingRanges} of ${countOf(ranges, 'range')}, ${copiedText(preview)}`;
-}
-
-/** An older node gives no estimate, so its bytes are taken at the default rate. */
-function takesTexts(
-  { estimate, nodes }: PlanPreview,
-  maxBytesPerSecond: number,
-): readonly string[] {
-  const gains = nodes.map(({ gainsBytes }) => amountOf(gainsBytes));
-  const sources = nodes.filter(({ holds }) => holds > 0).length;
-  const known = estimate ?? moveEstimate(gains, sources, { maxBytesPerSecond });
-  return known === undefined ? [] : [estimateText(known)];
 }
 
 function stateOf({ membership, liveness }: PlanNodeView): ShownState {

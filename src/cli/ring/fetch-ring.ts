@@ -75,6 +75,6 @@ export async function printFromRing(
   compute: (snapshot: RingSnapshot) => Pick<CommandResult, 'result' | 'text'>,
 ): Promise<void> {
   const snapshot = ringSnapshot(await command.withClient(flags, (client) => fetchRing(client)));
-  const { cluster, viewedFrom, atMs, warnings } = snapshot;
-  await command.print({ cluster, viewedFrom, atMs, warnings, ...compute(snapshot) });
+  const { cluster, viewedFrom, atMs } = snapshot;
+  await command.print({ cluster, viewedFrom, atMs, ...compute(snapshot) });
 }

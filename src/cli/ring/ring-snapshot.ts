@@ -13,7 +13,6 @@ import type { DescribedNode, DescribeView } from '../../core/views/describe-view
 import type { NamespacesView } from '../../core/views/namespace-views.js';
 import type { ShownState } from '../../core/views/node-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
-import type { Warning } from '../output/envelope.js';
 
 /** One node's responses at a single epoch. */
 export interface RingResponses {
@@ -42,7 +41,6 @@ export interface RingSnapshot {
   readonly stateOf: (nodeId: NodeId) => ShownState;
   /** Undefined if the node did not report its load. */
   readonly loadOf: (nodeId: NodeId) => number | undefined;
-  readonly warnings: readonly Warning[];
   /** Streaming rate limit per receiving node. */
   readonly streamBytesPerSecond: number;
   readonly measuredRate: MeasuredRate | undefined;
@@ -62,7 +60,6 @@ export function ringSnapshot({ described, namespaces, status }: RingResponses): 
   const { plan, staged } = status;
   const changes = plan?.changes ?? staged;
   const planned = changes.map((change) => plannedChange(change, described, now));
-  const isKnown = planned.every((change) => change.kind !== 'join' || change.tokens.length > 0);
   const layout = stateAfter(now, planned);
   const nodes = new Map(status.nodes.map((node) => [node.nodeId, node]));
   const usage = status.usage?.namespaces ?? [];
@@ -78,10 +75,9 @@ export function ringSnapshot({ described, namespaces, status }: RingResponses): 
       bytes: usage.reduce((sum, one) => sum + storedBytes(one), 0),
       records: usage.reduce((sum, { keys }) => sum + keys, 0),
     },
-    pending: changes.length > 0 && isKnown ? { plan, changes, layout } : undefined,
+    pending: changes.length > 0 ? { plan, changes, layout } : undefined,
     stateOf: (nodeId) => nodes.get(nodeId)?.state ?? 'removed',
     loadOf: (nodeId) => nodes.get(nodeId)?.report?.loadBytes,
-    warnings: isKnown ? [] : [mixedReleasesWarning(status.viewedFrom)],
   };
 }
 
@@ -134,11 +130,4 @@ function plannedChange(
       return { kind: 'join', nodeId, tokens, replaces: named(change.replaces)?.nodeId };
     }
   }
-}
-
-function mixedReleasesWarning(node: string): Warning {
-  return {
-    code: 'KV_MIXED_RELEASES',
-    message: `${node} runs a release that does not report the tokens of joining nodes: pending changes are not shown`,
-  };
 }

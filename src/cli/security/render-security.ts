@@ -131,8 +131,6 @@ function exposure({ report }: NodeView): number {
 
 function nextSteps({ cluster, nodes }: StatusView, options: RenderOptions): readonly string[] {
   const responded = nodes.filter(({ report }) => report !== undefined);
-  if (responded.some(({ report }) => report?.security === undefined))
-    return ['Some nodes are too old for TLS.', ...adviceLines(['kv cluster upgrade'], options)];
   const lacking = responded.filter(({ report }) => report?.security?.certificate === undefined);
   const commands = [
     ...(lacking.length === responded.length ? [`kv cert init --name ${cluster}`] : []),

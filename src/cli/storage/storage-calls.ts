@@ -166,8 +166,7 @@ export function restartedDuringJob(node: string): KvError {
 }
 
 /**
- * Rejects a job for a different range. Older nodes return any running job, and another job may have
- * started after ours finished.
+ * Rejects a job for a different range. Another job may have started after ours finished.
  */
 function refuseOther(
   { node, kind, range: at }: StorageJobView,

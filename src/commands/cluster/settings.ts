@@ -5,7 +5,6 @@ import { behindWarnings } from '../../cli/namespace/change-namespace.js';
 import { document } from '../../cli/output/lines.js';
 import { renderTable, type Column } from '../../cli/output/table.js';
 import { warnOfLosses, LOSS_FLAGS, SHORTER_GRACE } from '../../cli/setting-change.js';
-import { explainMissingMethod } from '../../core/features.js';
 import { parseEdits, rangeText } from '../../core/metadata/setting-changes.js';
 import { SETTING_NAMES, SETTINGS, type SettingName } from '../../core/settings.js';
 import type { SettingView } from '../../core/views/setting-views.js';
@@ -70,14 +69,10 @@ A change that could lose or revive data is refused. The hint window must stay sh
       async (client) => {
         const described = await client.describe();
         const send = (isTrial: boolean) =>
-          client
-            .askNode(describedEndpoint(described), (node, ms) => {
-              assert(node.settings !== undefined, 'a gRPC connection has every admin method');
-              return node.settings({ values, dryRun: isTrial }, ms);
-            })
-            .catch((error: unknown) => {
-              throw explainMissingMethod(error, described.name, 'settings');
-            });
+          client.askNode(describedEndpoint(described), (node, ms) => {
+            assert(node.settings !== undefined, 'a gRPC connection has every admin method');
+            return node.settings({ values, dryRun: isTrial }, ms);
+          });
         if (!Object.keys(DELETED).some((name) => name in values)) return await send(dryRun);
         // A dry run comes first: a refused change needs no warning.
         const tried = await send(true);

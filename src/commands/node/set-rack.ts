@@ -5,7 +5,6 @@ import { carryOut, withPlan } from '../../cli/rebalance/plan-workflow.js';
 import { planFlags, stageFlag, YES_FLAG } from '../../cli/rebalance/topology-flags.js';
 import { changeLines, type SettingTexts } from '../../cli/setting-change.js';
 import { badUsage, KvError } from '../../core/errors.js';
-import { waitsForUpgrade } from '../../core/features.js';
 import { isName, NAME_RULE } from '../../core/metadata/names.js';
 import type { NodeView } from '../../core/views/node-views.js';
 import { namesText } from '../../stdx/wording.js';
@@ -107,14 +106,6 @@ function startedRacks(nodes: readonly NodeView[]): ReadonlyMap<string, string> {
       'KV_PLAN_REFUSED',
       `cannot read the --rack of ${namesText(silent)}: wait until all nodes respond, or give NODE=RACK`,
       { hints: ['kv status'] },
-    );
-  const older = nodes.filter(({ report }) => report?.startedRack === undefined);
-  // An older node also drops the setting from the reports that it passes on.
-  const viewing = older.filter((one) => one.viewing);
-  if (older.length > 0)
-    throw waitsForUpgrade(
-      (viewing.length > 0 ? viewing : older).map(({ name }) => name),
-      'racks',
     );
   return new Map(nodes.map(({ name, rack, report }) => [name, report?.startedRack ?? rack]));
 }

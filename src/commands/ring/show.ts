@@ -30,7 +30,6 @@ export default class RingShow extends ClientCommand {
     const planned = plannedRing(snapshot, ring);
     await this.print({
       ...ringFacts(ring, planned),
-      warnings: snapshot.warnings,
       text: (options) => renderRing(ring, options, planned),
     });
   }

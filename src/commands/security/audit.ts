@@ -4,7 +4,6 @@ import { describedEndpoint } from '../../cli/member-endpoint.js';
 import { adviceLines, document } from '../../cli/output/lines.js';
 import { auditSettingLines } from '../../cli/security/render-audit.js';
 import { changeLines } from '../../cli/setting-change.js';
-import { waitsForUpgrade } from '../../core/features.js';
 import { AUDITED_DATA, AUDITED_KEYS } from '../../core/security/audit-views.js';
 import { assert } from '../../stdx/assert.js';
 
@@ -35,7 +34,6 @@ A change applies to the whole cluster, and needs an admin over TLS.`;
     const { flags } = await this.parse(SecurityAudit);
     await this.withClient(flags, async (client) => {
       const described = await client.describe();
-      if (described.formats === undefined) throw waitsForUpgrade([described.name], 'security');
       const send = ({ data, keys }: Partial<typeof flags>) =>
         client.askNode(describedEndpoint(described), (node, ms) => {
           assert(node.changeAudit !== undefined, 'a gRPC connection has every admin call');

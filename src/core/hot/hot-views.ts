@@ -36,7 +36,7 @@ export interface HotKeyView {
 /** A node whose operations are not included. */
 export interface UncountedNode {
   readonly node: string;
-  /** `down`, `unreachable` or `too-old`. */
+  /** `down` or `unreachable`. */
   readonly cause: string;
 }
 

@@ -41,8 +41,6 @@ interface OptionRow {
   readonly stored: Read<unknown> | Optional<unknown>;
   /** The first metadata format that can store it. */
   readonly since: number;
-  /** Added to the action of a request that gives it, so that an older node refuses the request. */
-  readonly suffix?: string;
   /** The word with which an `alter` removes it, and the value that stands for the word on the wire. */
   readonly off?: { readonly word: string; readonly sent: string | number | RateLimit };
   /** It is removed together with this option. */
@@ -54,11 +52,10 @@ interface OptionRow {
 const RATE_LIMIT = {
   stored: optional(objectOf({ count, periodMs: count })),
   since: 7,
-  suffix: '-with-limits',
   off: { word: 'off', sent: { count: 0, periodMs: 0 } },
 } as const;
 
-/** The order of the rows is that of the suffixes on the wire, and of the fields in the audit log. */
+/** The order of the rows is that of the fields in the audit log. */
 const ROWS = {
   defaultTtlMs: {
     flag: 'default-ttl',
@@ -92,7 +89,6 @@ const ROWS = {
     audited: 'compression',
     stored: optional(oneOf(['snappy'])),
     since: 8,
-    suffix: '-with-compression',
     off: { word: 'none', sent: 'none' },
     format: ({ compression = 'none' }) => compression,
   },
@@ -101,7 +97,6 @@ const ROWS = {
     audited: 'changes-ms',
     stored: optional(count),
     since: 9,
-    suffix: '-with-changes',
     off: { word: 'off', sent: 0 },
     format: ({ changesMs: ms }) => (ms === undefined ? 'off' : exactDuration(ms)),
   },
@@ -110,7 +105,6 @@ const ROWS = {
     audited: 'changes-bytes',
     stored: optional(count),
     since: 9,
-    suffix: '-with-changes',
     partOf: 'changesMs',
     format: ({ changesBytes = FEED_LIMITS.sizeBytes.default }) => exactSize(changesBytes),
   },
@@ -119,7 +113,6 @@ const ROWS = {
     audited: 'grace-ms',
     stored: optional(count),
     since: 11,
-    suffix: '-with-grace',
     off: { word: 'default', sent: 0 },
     format: ({ graceMs: ms }) => (ms === undefined ? 'default' : exactDuration(ms)),
   },

@@ -1,6 +1,5 @@
 import { backoffMs } from '../../stdx/backoff.js';
 import type { ErrorCode, KvError, ReplicaReport } from '../errors.js';
-import { olderDownMs } from '../older-sentences.js';
 import { LIMIT_PROBE_MS } from '../rate-limit.js';
 import type { RetryBudget } from './retry-budget.js';
 
@@ -190,6 +189,6 @@ export function isLongOutage({ replicas }: KvError): boolean {
 }
 
 /** Whether a coordinator has long counted this replica as down. */
-export function isLongDown({ state, downMs, detail }: ReplicaReport): boolean {
-  return state === 'down' && (downMs ?? olderDownMs(detail)) >= LONG_DOWN_MS;
+export function isLongDown({ state, downMs = 0 }: ReplicaReport): boolean {
+  return state === 'down' && downMs >= LONG_DOWN_MS;
 }

@@ -9,7 +9,7 @@ export function lacksFirstVote({ opened, alerts }: Pick<StatusView, 'opened' | '
 /** Whether the voters are about to change. Whatever waits for the cluster also waits for that. */
 export function isChoosingVoters({ alerts, nodes, voters }: StatusView): boolean {
   if (alerts.some(({ code }) => code === 'KV_VOTERS_CHANGING')) return true;
-  // Nodes before 0.7.0 raise no alert, but the number of voters shows most changes.
+  // A node's report can call it ready before gossip does, and so before the alert.
   const ready = nodes.filter(({ membership, report }) => membership === 'normal' && report?.ready);
   return voters.alive >= majority(voters.total) && voters.total < voterCountFor(ready.length);
 }

@@ -1,5 +1,4 @@
 import { badUsage, expected, KvError } from '../../core/errors.js';
-import { FEATURES } from '../../core/features.js';
 import { LIMITS } from '../../core/limits.js';
 import type { MetadataChange, Namespace } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
@@ -12,6 +11,7 @@ import {
   settingText,
   type SettingEdits,
 } from '../../core/metadata/setting-changes.js';
+import { formatOf } from '../../core/metadata/metadata-format.js';
 import { wayBackNotice } from '../../core/releases.js';
 import { isGraceOverruled } from '../../core/repair/cut-offs.js';
 import { purgePolicyOf } from '../../core/repair/purge-policy.js';
@@ -22,7 +22,6 @@ import type { SettingsCall, SettingsView } from '../../core/views/setting-views.
 import { pause } from '../../env/pause.js';
 import { namesText } from '../../stdx/wording.js';
 import { joinedView } from '../joined-view.js';
-import { refuseUnreadable } from '../metadata/older-members.js';
 import { membersBehind } from '../reports/members-behind.js';
 import type { ContextParts } from '../services.js';
 import {
@@ -72,10 +71,13 @@ export class SettingsAdmin {
     const { settings: before, minFormat } = view.metadata;
     const wanted = this.#edit(view, edits);
     if (wanted === before) return this.#viewOf(view, before, before);
-    await refuseUnreadable(this.#parts, view.metadata, 'settings');
     if (call.dryRun) {
       await this.#checkMembers(view, wanted, attempt);
-      const noWayBack = wayBackNotice('metadata', minFormat, FEATURES.settings.format);
+      const noWayBack = wayBackNotice(
+        'metadata',
+        minFormat,
+        formatOf({ kind: 'set-settings', settings: wanted }),
+      );
       const isLonger = purgePolicyOf(wanted).isEarly && wanted.hintWindowMs > before.hintWindowMs;
       const away = isLonger ? await this.#behind(view, attempt) : [];
       const tried = this.#viewOf(view, before, wanted);
@@ -98,9 +100,10 @@ export class SettingsAdmin {
       if (!hlc.isCompared()) throw unconfirmedClock('cannot finish the upgrade');
       const settings = finishUpgrade(view.metadata.settings, Math.floor(hlc.versionMs()));
       if (settings === view.metadata.settings) return undefined;
-      return refuseUnreadable(this.#parts, view.metadata, 'earlyPurge')
-        .then(() => this.#checkMembers(view, settings, attempt))
-        .then(() => ({ kind: 'set-settings', settings }));
+      return this.#checkMembers(view, settings, attempt).then(() => ({
+        kind: 'set-settings',
+        settings,
+      }));
     };
     const view = await metadata.change(decide, attempt.leftMs(), attempt.by);
     return this.#viewOf(view, view.metadata.settings, view.metadata.settings);

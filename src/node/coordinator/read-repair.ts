@@ -266,10 +266,10 @@ interface FoundExpiry {
   readonly stamp: Stamp;
 }
 
-/** Returns a replica's expiry watermark. Release 0.2.0 expires values by its hybrid clock instead. */
+/** Returns a replica's expiry watermark. */
 export function expiryWatermarkOf(reply: DataReply | undefined): number {
   if (reply?.kind !== 'value' && reply?.kind !== 'digest') return 0;
-  return reply.expiredMs ?? reply.stamp.ms;
+  return reply.expiredMs ?? 0;
 }
 
 /**

@@ -1,10 +1,8 @@
 import { KvError } from '../../core/errors.js';
-import { FEATURES, waitsForUpgrade, type Feature } from '../../core/features.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import { modeRefusal } from '../../core/mode-rules.js';
 import {
   isWrite,
-  needsRedisFeature,
   payloadBytes,
   type ClientRequest,
   type TransactRequest,
@@ -23,17 +21,11 @@ import { notJoined } from '../joined-view.js';
 import type { ContextParts } from '../services.js';
 
 export interface RequestValidatorParts extends ContextParts<
-  'ownId' | 'clock' | 'metadata' | 'liveness' | 'peers' | 'readiness'
+  'ownId' | 'clock' | 'metadata' | 'liveness' | 'readiness'
 > {
   readonly hlc: Pick<HlcService, 'leadMs'>;
   readonly expiry: Pick<ExpiryClock, 'formerMs'>;
 }
-
-/**
- * How long the finding that no member is too old for Redis stays valid, so that not every request
- * checks them all.
- */
-const UPGRADE_CHECK_MS = 1_000;
 
 /** Validates client requests before anything is planned or sent. */
 export class RequestValidator {
@@ -41,7 +33,6 @@ export class RequestValidator {
   #namespaces:
     | { readonly all: readonly Namespace[]; readonly byName: Map<string, Namespace> }
     | undefined;
-  #redisUntilMs = -Infinity;
 
   constructor(parts: RequestValidatorParts) {
     this.#parts = parts;
@@ -77,33 +68,8 @@ export class RequestValidator {
           : keyRefusal(request.key)) ??
       (namespace === undefined ? undefined : modeRefusal(namespace, request)) ??
       this.#writeRefusal(request, settings, valueBytesMax) ??
-      (namespace?.mode === 'lww' ? this.#laggingRefusal(request, settings) : undefined) ??
-      (needsRedisFeature(request) ? this.#redisRefusal() : undefined)
+      (namespace?.mode === 'lww' ? this.#laggingRefusal(request, settings) : undefined)
     );
-  }
-
-  /** Returns the error for a feature that a live member is known to lack. */
-  upgradeRefusal(feature: Feature): KvError | undefined {
-    const { metadata, ownId, peers, liveness } = this.#parts;
-    const older = (metadata.current()?.metadata.members ?? []).filter(
-      ({ nodeId }) =>
-        nodeId !== ownId &&
-        liveness.stateOf(nodeId) !== 'down' &&
-        (peers.linkTo(nodeId)?.remote()?.format ?? Infinity) < FEATURES[feature].format,
-    );
-    if (older.length === 0) return undefined;
-    return waitsForUpgrade(
-      older.map(({ name }) => name),
-      feature,
-    );
-  }
-
-  #redisRefusal(): KvError | undefined {
-    const nowMs = this.#parts.clock.monotonicMs();
-    if (nowMs < this.#redisUntilMs) return undefined;
-    const refusal = this.upgradeRefusal('redis');
-    if (refusal === undefined) this.#redisUntilMs = nowMs + UPGRADE_CHECK_MS;
-    return refusal;
   }
 
   /**

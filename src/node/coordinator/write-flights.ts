@@ -1,6 +1,5 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { REPORTS_NEW_SINCE } from '../../core/messages.js';
 import { tokenOf } from '../../core/ring/token.js';
 import { compareVersions, formatVersion, type Version } from '../../core/version/version.js';
 import { Flights, type Finish } from '../../env/flights.js';
@@ -87,17 +86,12 @@ export class WriteFlights {
   }
 
   /**
-   * Followers succeed only on replies that say the winner was newly stored. Hints (level `any`) and
-   * replicas of an older release never say so, and such writes are not merged.
+   * Followers succeed only on replies that say the winner was newly stored. Hints (level `any`)
+   * never say so, and such writes are not merged.
    */
   #mayMerge({ request: { namespace, key, level }, token = tokenOf(key) }: WriteTask): boolean {
     const route = findRoute(this.#context, { operation: 'write', namespace, token, level });
-    if (route instanceof KvError || route.requirement.level === 'any') return false;
-    const { router } = this.#context;
-    const reportsNew = (replica: number): boolean =>
-      route.alive[replica] !== true ||
-      router.mayKnow(route.plan.replicas[replica]!.nodeId, REPORTS_NEW_SINCE);
-    return route.requirement.groups.every(({ members }) => members.every(reportsNew));
+    return !(route instanceof KvError) && route.requirement.level !== 'any';
   }
 
   #start(writers: readonly Writer[], finish: Finish<Writer>): void {

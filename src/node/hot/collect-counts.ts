@@ -6,11 +6,9 @@ import {
   type HotTallies,
 } from '../../core/hot/hot-counts.js';
 import type { UncountedNode } from '../../core/hot/hot-views.js';
-import { HOT_COUNTS_SINCE } from '../../core/messages.js';
 import type { Member, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import { startedInBatches } from '../../pacing/incremental.js';
-import { helloOf } from '../reports/admin-forwarder.js';
 import type { ContextParts, LivenessService } from '../services.js';
 import type { HotHistory } from './hot-history.js';
 
@@ -53,14 +51,12 @@ async function countsOf(
   { ownId, liveness, peers, history }: CollectParts,
   nodeId: NodeId,
   query: HotCountsQuery,
-): Promise<readonly HotPeriod[] | 'down' | 'unreachable' | 'too-old'> {
+): Promise<readonly HotPeriod[] | 'down' | 'unreachable'> {
   if (nodeId === ownId) return history.select(query);
   if (liveness.stateOf(nodeId) === 'down') return 'down';
   const link = peers.linkTo(nodeId);
   if (link === undefined) return 'unreachable';
   try {
-    const { wireMax } = link.remote() ?? (await helloOf(link));
-    if (wireMax < HOT_COUNTS_SINCE) return 'too-old';
     const reply = await link.meta({ kind: 'hot-counts', query }, REQUEST_TIMEOUT_MS);
     return reply.kind === 'hot-counts' ? reply.periods : 'unreachable';
   } catch (error) {

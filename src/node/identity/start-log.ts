@@ -11,7 +11,6 @@ import {
   optional,
   text,
 } from '../../core/metadata/json-reader.js';
-import { olderErrorFacts } from '../../core/older-sentences.js';
 import type { Disk } from '../../env/storage.js';
 import { utf8Encode } from '../../stdx/bytes.js';
 import { Semaphore } from '../../stdx/semaphore.js';
@@ -175,8 +174,10 @@ export class StartLog {
   }
 }
 
+/** A refusal that was stored without `highestBoot` has the boots only in its message. */
 function highestBootOf(refusal: NonNullable<StartRecords['refusal']>): number | undefined {
-  return refusal.highestBoot ?? olderErrorFacts(refusal).highestBoot;
+  const boots = [...refusal.message.matchAll(/ boot (\d+)/g)].map(([, boot]) => Number(boot));
+  return refusal.highestBoot ?? (boots.length === 0 ? undefined : Math.max(...boots));
 }
 
 function unknownAge(why: string): NonNullable<StartRecords['refusal']> {

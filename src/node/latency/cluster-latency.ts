@@ -15,7 +15,6 @@ import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import { within } from '../../env/within.js';
 import { inBackground, startedInBatches } from '../../pacing/incremental.js';
 import { joinedView } from '../joined-view.js';
-import { membersHash } from '../reports/brief-report.js';
 import { isLargeCluster } from '../reports/cluster-reports.js';
 import { nameOf, presentMembers } from '../reports/view-context.js';
 import type { ContextParts, LivenessService, MetadataService } from '../services.js';
@@ -148,19 +147,17 @@ export class ClusterLatency {
     latency: readonly LatencyWindow[],
     timeoutMs: number,
   ): Promise<readonly MeasuredWindow[] | NonNullable<Reply['failure']>> {
-    const { ownId, clock, liveness, peers, metadata, measure } = this.#parts;
+    const { ownId, clock, liveness, peers, measure } = this.#parts;
     if (nodeId === ownId) return measure(latency);
     if (liveness.stateOf(nodeId) === 'down') return 'down';
     const link = peers.linkTo(nodeId);
     if (link === undefined) return 'unreachable';
-    // An older node ignores the windows and sends its report, which should be a short one.
-    const brief = { membersHash: membersHash(joinedView(metadata).metadata.members), about: [] };
     const sentMs = clock.monotonicMs();
-    const asked = link.meta({ kind: 'report', brief, latency }, LATE_MS).catch(expected);
+    const asked = link.meta({ kind: 'report', latency }, LATE_MS).catch(expected);
     // If this node stood still, the reply may be waiting in its socket.
     const reply = (await within(clock, timeoutMs, asked)) ?? (await within(clock, GRACE_MS, asked));
     if (reply instanceof KvError) return 'unreachable';
-    if (reply !== undefined) return reply.kind === 'latency' ? reply.windows : 'too-old';
+    if (reply !== undefined) return reply.kind === 'latency' ? reply.windows : 'unreachable';
     void asked.then((late) => {
       const recent =
         late instanceof KvError || late.kind !== 'latency' ? undefined : late.windows[1];

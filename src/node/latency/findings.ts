@@ -28,7 +28,7 @@ export interface Reply {
   readonly member: Member;
   /** Empty if there is a failure. */
   readonly windows: readonly MeasuredWindow[];
-  readonly failure?: 'down' | 'unreachable' | 'silent' | 'too-old';
+  readonly failure?: 'down' | 'unreachable' | 'silent';
   readonly late?: MeasuredWindow | undefined;
   readonly downMs?: number | undefined;
 }
@@ -198,10 +198,7 @@ function isNoise(sighting: Sighting, all: readonly Sighting[], sinceMs: number):
     evidence === sighting.evidence && suspect.cause === 'background' && suspect.delayMs < delayMs;
   if (cause === 'cpu-shortage')
     return sinceMs <= DEFAULT_MS && (sighting.ageMs ?? 0) > 0 && !all.some(isLesser);
-  if (cause === 'slow-peer') return others.some((one) => one.nodes.includes(nodes[0]!));
-  // Nodes before 0.7.0 book the wait for an absent node as the replay of its hints.
-  const isHints = cause === 'background' && figures?.background[0]?.kind === 'hints';
-  return isHints && others.some((one) => isAbsence(one) || one.cause === 'paused');
+  return cause === 'slow-peer' && others.some((one) => one.nodes.includes(nodes[0]!));
 }
 
 /** Groups the sightings by cause. The present comes first, unless the question covers a longer past. */

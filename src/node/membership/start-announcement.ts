@@ -9,7 +9,7 @@ import type { Prober } from './prober.js';
 export interface AnnouncementParts extends ContextParts<'ownId' | 'clock'> {
   readonly signal: AbortSignal;
   readonly peers: Pick<LivenessService, 'stateOf'> & Pick<PeerDirectory, 'linkTo'>;
-  readonly gossiper: Pick<Gossiper, 'beat' | 'sendOwnStateTo'>;
+  readonly gossiper: Pick<Gossiper, 'sendOwnStateTo'>;
   readonly prober: Pick<Prober, 'probeThrough'>;
   readonly onReply: (peer: NodeId) => void;
 }
@@ -17,8 +17,6 @@ export interface AnnouncementParts extends ContextParts<'ownId' | 'clock'> {
 /** The wait for a peer that has shown no sign of life. */
 const REPLY_MS = 1_000;
 const RETRY_MS = 100;
-/** The time in which a peer redials this node: a link's longest backoff, plus the dial itself. */
-const REDIAL_MS = 1_200;
 
 /**
  * Pushes this node's state to its peers, and has each probe it back, which proves that the peer
@@ -40,15 +38,6 @@ export async function announceStart(
     const hello = peers.linkTo(peer)?.remote();
     if (!hasReplied || hello?.nodeId !== peer) return peers.stateOf(peer) !== 'up';
     parts.onReply(peer);
-    if (hello.lineage === undefined) {
-      // A peer of release 0.3.0 does not use a restarted node at once. Wait for the backoff of its
-      // streams, then send as many heartbeats as it needs to mark this node up.
-      await pause(clock, REDIAL_MS - tookMs(), signal);
-      for (let beats = 0; beats < GOSSIP_LIMITS.upAfterHeartbeats; beats++) {
-        gossiper.beat();
-        if (!(await gossiper.sendOwnStateTo(peer, REPLY_MS))) return false;
-      }
-    }
     return await prober.probeThrough(peer, ownId);
   };
   await eachAtOnce(members, GOSSIP_LIMITS.probeRounds, async (peer) => {

@@ -1,5 +1,4 @@
 import { KvError } from '../../core/errors.js';
-import { FEATURES } from '../../core/features.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Hello, MetaReply, MetaRequest } from '../../core/messages.js';
 import type {
@@ -217,7 +216,7 @@ export class LogService implements MetadataService {
         return { kind: 'log', ...part };
       }
       case 'join':
-        return await this.#admit(from, request, remainingMs);
+        return await this.#admit(request, remainingMs);
       default:
         return unreachable(request);
     }
@@ -254,13 +253,12 @@ export class LogService implements MetadataService {
    * Admits a node, reporting a local disk failure as KV_NOT_READY. The joining node would mistake
    * KV_STORE_FAILED for its own failure and not try another member.
    */
-  async #admit(from: Hello, request: JoinMessage, remainingMs: number): Promise<MetaReply> {
+  async #admit(request: JoinMessage, remainingMs: number): Promise<MetaReply> {
     const { self, env } = this.#options;
     const holder = holderOf(this.#logReplica.state() ?? { members: [] }, request.member.name);
     const mayClaim =
       holder !== undefined &&
       ![self, request.member.nodeId].includes(holder.nodeId) &&
-      from.format >= FEATURES.inPlace.format &&
       !(await this.claims.responds(holder));
     const claims = mayClaim ? this.claims : undefined;
     const parts = { driver: this.#driver, clock: env.clock, random: env.random, claims };

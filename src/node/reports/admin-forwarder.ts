@@ -1,11 +1,9 @@
 import { expected, KvError } from '../../core/errors.js';
 import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
 import { LIMITS } from '../../core/limits.js';
-import { ADMIN_CALLS_SINCE, type AdminCall, type Hello } from '../../core/messages.js';
+import type { AdminCall } from '../../core/messages.js';
 import type { Member } from '../../core/metadata/cluster-metadata.js';
 import { unknownNode } from '../../core/metadata/unknown-node.js';
-import type { PeerLink } from '../../env/transport.js';
-import { formatAddress } from '../../stdx/address.js';
 import { joinedView } from '../joined-view.js';
 import type { ContextParts, HandleAdminCall } from '../services.js';
 
@@ -14,7 +12,6 @@ export type ForwardResult =
   | { readonly kind: 'response'; readonly response: Uint8Array }
   /** The target node returned an error or was unreachable. */
   | { readonly kind: 'failed'; readonly error: KvError }
-  /** The target node's release does not accept forwarded calls. Nothing was sent. */
   | { readonly kind: 'too-old'; readonly node: string };
 
 /** The local admin handler and the services used to reach peers. */
@@ -63,10 +60,9 @@ export class AdminForwarder {
     const link = this.#parts.peers.linkTo(nodeId);
     if (link === undefined) throw new KvError('KV_UNREACHABLE', `${name} has no known address`);
     try {
-      // A down node may come back on another release, and a probe fails faster than a call.
-      const isDown = this.#parts.liveness.stateOf(nodeId) === 'down';
-      const { wireMax } = (isDown ? undefined : link.remote()) ?? (await helloOf(link));
-      if (wireMax < ADMIN_CALLS_SINCE) return { kind: 'too-old', node: name };
+      // A probe fails faster than a call, and leaves no doubt whether the call ran.
+      if (this.#parts.liveness.stateOf(nodeId) === 'down' || link.remote() === undefined)
+        await link.control({ kind: 'probe' }, GOSSIP_LIMITS.probeMs);
       const reply = await link.meta({ kind: 'admin', call }, remainingMs);
       if (reply.kind === 'admin') return { kind: 'response', response: reply.response };
       throw new KvError('KV_INTERNAL', `${name} sent an unexpected reply: ${reply.kind}`);
@@ -100,12 +96,4 @@ export class AdminForwarder {
       present.map(({ name }) => name),
     );
   }
-}
-
-/** Probes a peer to obtain its hello. @throws KvError if the peer is unreachable */
-export async function helloOf(link: PeerLink): Promise<Hello> {
-  await link.control({ kind: 'probe' }, GOSSIP_LIMITS.probeMs);
-  const hello = link.remote();
-  if (hello !== undefined) return hello;
-  throw new KvError('KV_UNREACHABLE', `${formatAddress(link.address)}: no hello received`);
 }

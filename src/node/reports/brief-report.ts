@@ -75,7 +75,7 @@ function packLinks(links: ReportedLinks, members: readonly Member[]): ReportedLi
   return { ...links, nodeIds: [], members: packLiveness(states) };
 }
 
-/** Shortens a report that lists more peers than a brief one should, as those of older releases do. */
+/** Shortens a report that lists many peers, as that of a node with another member list does. */
 export function briefReport(report: NodeReport, about: readonly NodeId[]): NodeReport {
   const { sightings } = report;
   const others = sightings.filter((one) => one.liveness !== 'up' && !about.includes(one.nodeId));

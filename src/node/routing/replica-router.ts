@@ -126,12 +126,6 @@ export class ReplicaRouter {
     return order;
   }
 
-  /** False only if the node is known to speak an older wire version than this one. */
-  mayKnow(nodeId: NodeId, wireVersion: number): boolean {
-    if (nodeId === this.ownId) return true;
-    return (this.#parts.peers.linkTo(nodeId)?.remote()?.wireMax ?? wireVersion) >= wireVersion;
-  }
-
   /** Returns the liveness of each replica, for error messages. */
   replicaLiveness(plan: ReplicaPlan): readonly ReplicaLiveness[] {
     return plan.replicas.map(({ nodeId }) => this.livenessOf(nodeId));

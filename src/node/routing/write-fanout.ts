@@ -1,4 +1,4 @@
-import { FORWARDING_SINCE, forwardedBytes, type DataRequest } from '../../core/messages.js';
+import { forwardedBytes, type DataRequest } from '../../core/messages.js';
 import type { Member, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { oversizedError } from '../../core/siblings/oversized-set.js';
 import type { Metrics } from '../../env/metrics.js';
@@ -79,10 +79,9 @@ class GroupingFanout implements WriteFanout {
     const dc = remoteDcOf(router, nodeId);
     const isShared = dc !== undefined && mayForward(envelope.request);
     const link = isShared ? this.#peers.linkTo(nodeId) : undefined;
-    // Only a connection shows a node's version, and that this node accepts its identity.
+    // Only a connection shows a node's boot, and that this node accepts its identity.
     const hello = link?.state() === 'ready' ? link.remote() : undefined;
-    if (dc === undefined || !link || hello?.nodeId !== nodeId || hello.wireMax < FORWARDING_SINCE)
-      router.send(nodeId, envelope, done);
+    if (dc === undefined || !link || hello?.nodeId !== nodeId) router.send(nodeId, envelope, done);
     else
       this.#groupOf(dc, envelope).recipients.push(
         new Recipient({ nodeId, link, boot: hello.boot }, done),

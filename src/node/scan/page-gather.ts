@@ -1,5 +1,4 @@
 import { KvError } from '../../core/errors.js';
-import { FEATURES, waitsForUpgrade } from '../../core/features.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { RepairReply } from '../../core/repair/repair-messages.js';
@@ -270,12 +269,7 @@ export class PageGather {
     const { context, peers, local } = this.#parts;
     if (nodeId === context.router.ownId) return await local.handle(request, timeoutMs);
     const link = peers.linkTo(nodeId);
-    if (link?.remote() === undefined) await link?.control({ kind: 'probe' }, timeoutMs);
-    const hello = link?.remote();
-    if (link === undefined || hello === undefined)
-      throw new KvError('KV_UNREACHABLE', 'not connected');
-    // An older node would close the connection, and with it any repair in progress.
-    if (hello.format < FEATURES.scan.format) throw waitsForUpgrade([hello.name], 'scan');
+    if (link === undefined) throw new KvError('KV_UNREACHABLE', 'not connected');
     return await link.repair(request, timeoutMs);
   }
 

@@ -108,12 +108,7 @@ function chooseReplicas(options: PagePlanOptions, token: number): readonly NodeI
 }
 
 /** The causes that keep their code, because the advice for them differs. */
-const DISTINCT_CAUSES = [
-  'KV_CORRUPT',
-  'KV_PLAN_REFUSED',
-  'KV_OVERLOADED',
-  'KV_READ_TIMEOUT',
-] as const;
+const DISTINCT_CAUSES = ['KV_CORRUPT', 'KV_OVERLOADED', 'KV_READ_TIMEOUT'] as const;
 
 function tooFewReplies(
   { router, failed }: PagePlanOptions,

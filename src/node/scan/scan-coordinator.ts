@@ -151,13 +151,6 @@ export class ScanCoordinator {
       !(Number.isInteger(fromToken) && fromToken >= 0 && fromToken < RING_SIZE)
     )
       throw badUsage(`${fromToken} is not a token: use 0 to ${RING_SIZE - 1}`);
-    const older =
-      request.cursor === ''
-        ? this.#validator.upgradeRefusal(fromToken === undefined ? 'scan' : 'redis')
-        : undefined;
-    // Refuse at the first page if any live member is too old. Otherwise the scan could stop
-    // halfway, at the first range that needs that member.
-    if (older !== undefined) throw older;
     const filter = checkedFilter(request);
     const first = {
       scope: scopeChecksum(clusterId, namespace.id),

@@ -1,4 +1,3 @@
-import { KvError } from '../../core/errors.js';
 import { partitionOf } from '../../core/ring/token.js';
 import { SCAN_LIMITS } from '../../core/scan/scan-limits.js';
 import { DATA_KEY_HEADER, decodeDataKey, tokenOfData } from '../../core/version/data-key.js';
@@ -13,7 +12,7 @@ import { readPage, type AskReplicas, type PageQuery } from './read-page.js';
 
 interface SerialPageParts {
   readonly namespace: number;
-  readonly coordinator: Pick<SerialCoordinator, 'readRecord' | 'readSnapshot'>;
+  readonly coordinator: Pick<SerialCoordinator, 'readSnapshot'>;
   /** Asks the same quorum of voters each time. */
   readonly query: AskReplicas;
   /** Monotonic time. */
@@ -130,24 +129,10 @@ export class SerialPage {
     const own = { gte: dataBound(namespace, token), lt: dataBound(namespace, token + 1) };
     const range = { prefix, wantsValues: content === 'values', ...intersect({ gte, lt }, own) };
     const snapshot = await coordinator.readSnapshot({ namespace, key, range, deadlineMs });
-    if (snapshot !== undefined)
-      return {
-        copies: snapshot.copies,
-        until: isBelow(snapshot.until, range.lt) ? snapshot.until : lt,
-      };
-    // A voter of release 0.2.0 cannot read a range, so each key is only up to date by itself.
-    const records = await Promise.all(keys.map((dataKey) => this.#readRecord(dataKey)));
-    return { copies: records.flat(), until: lt };
-  }
-
-  #readRecord(dataKey: Uint8Array): Promise<readonly Copy[]> {
-    const { coordinator, deadlineMs } = this.#parts;
-    return new Promise((resolve, reject) => {
-      coordinator.readRecord({ deadlineMs, ...decodeDataKey(dataKey) }, (result) => {
-        if (result instanceof KvError) reject(result);
-        else resolve(result.record === undefined ? [] : [{ dataKey, record: result.record }]);
-      });
-    });
+    return {
+      copies: snapshot.copies,
+      until: isBelow(snapshot.until, range.lt) ? snapshot.until : lt,
+    };
   }
 
   /** Ends a page at `until`, or before that token if it would be split and is not the first. */

@@ -1,13 +1,7 @@
 import { KvError, type ErrorCode } from '../../core/errors.js';
-import { FEATURES } from '../../core/features.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
-import {
-  isWrite,
-  needsRedisFeature,
-  type ClientRequest,
-  type ClientResult,
-} from '../../core/operations.js';
+import { isWrite, type ClientRequest, type ClientResult } from '../../core/operations.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
 import { OperationTimer } from '../routing/operation-timers.js';
 import { provesNotApplied } from '../routing/replica-outcome.js';
@@ -55,7 +49,7 @@ interface ForwardingQuery {
  * @throws KvError
  */
 export function forwardingOf(
-  { context, contended, failedOwners, peers }: ProposerParts,
+  { context, contended, failedOwners }: ProposerParts,
   { home }: Namespace,
   { address, request, avoidsSelf }: ForwardingQuery,
 ): ForwardRoute | undefined {
@@ -82,12 +76,6 @@ export function forwardingOf(
           (router.silentAtMs(nodeId) > clock.monotonicMs() || needs(nodeId))),
   )?.nodeId;
   if (first === undefined || first === router.ownId) return undefined;
-  // An older owner would ignore a part of the request. Any node can coordinate, only more slowly.
-  if (
-    needsRedisFeature(request) &&
-    (peers.linkTo(first)?.remote()?.format ?? 0) < FEATURES.redis.format
-  )
-    return undefined;
   const route = { nodeId: first, isOptional, isNeeded: needs(first) };
   if (!isWrite(request)) return { request, ...route };
   const stamped = { ...request, version: request.version ?? hlc.issue('order') };

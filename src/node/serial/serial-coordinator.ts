@@ -247,23 +247,16 @@ export class SerialCoordinator {
     });
   }
 
-  /**
-   * Reads a range of the partition of `key` at one instant. Returns undefined if a voter is too old
-   * for that. @throws KvError
-   */
-  async readSnapshot({
-    namespace,
-    key,
-    range,
-    deadlineMs,
-  }: SnapshotQuery): Promise<Snapshot | undefined> {
+  /** Reads a range of the partition of `key` at one instant. @throws KvError */
+  async readSnapshot({ namespace, key, range, deadlineMs }: SnapshotQuery): Promise<Snapshot> {
     const result = await new Promise<CompletedCommand | KvError>((done) => {
       const command = { kind: 'scan', range } as const;
       this.#submit(addressOf(namespace, key), { command, deadlineMs, trace: undefined, done });
     });
     if (result instanceof KvError) throw result;
-    assert(result.effect.kind === 'scanned', 'a scan has the effect of a scan');
-    return result.effect.snapshot;
+    const { effect } = result;
+    assert(effect.kind === 'scanned' && effect.snapshot !== undefined, 'a scan reads its range');
+    return effect.snapshot;
   }
 
   /** Fails the operations in progress. Abort `stopping` first. */

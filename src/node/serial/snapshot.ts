@@ -9,6 +9,7 @@ import type {
 } from '../../core/serial/serial-messages.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
 import { DATA_KEY_HEADER } from '../../core/version/data-key.js';
+import { assert } from '../../stdx/assert.js';
 import { compareBytes } from '../../stdx/bytes.js';
 import { copiesOf, coveredBy, mergeCopies, type Page } from '../pages/merge-pages.js';
 import { PageRead, type PageReadParts } from '../pages/page-read.js';
@@ -54,16 +55,16 @@ export async function readRange(
   return { copies, until };
 }
 
-/**
- * Merges a quorum's records with its newest decision. Returns undefined if a replica is too old to
- * have sent any. @throws KvError KV_CORRUPT
- */
+/** Merges a quorum's records with its newest decision. @throws KvError KV_CORRUPT */
 export function snapshotOf(
   { address, states, quorumState }: Replies,
   range: PartitionRange,
-): Snapshot | undefined {
+): Snapshot {
   const pages = states.filter((state) => state !== undefined).map(({ page }) => page);
-  if (!pages.every((page) => page !== undefined)) return undefined;
+  assert(
+    pages.every((page) => page !== undefined),
+    'a voter that is asked for a range sends its page',
+  );
   const until = coveredBy(pages, range.lt);
   const filter = { prefix: range.prefix, tag: address.partition };
   const open = verifyRecords(address, quorumState.proposal?.records ?? [])

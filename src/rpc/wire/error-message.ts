@@ -1,7 +1,6 @@
 import { NodeLoading } from '../../core/backup/node-loading.js';
 import { ERROR_REASONS, type ErrorFacts } from '../../core/error-reasons.js';
 import { isErrorCode, KvError, type Outcome } from '../../core/errors.js';
-import { olderErrorFacts } from '../../core/older-sentences.js';
 import { Error as ErrorMessage, Outcome as WireOutcome } from '../../generated/kv/v1/kv.js';
 import { boundedText } from '../../stdx/nearest.js';
 import { traceFromMessage } from './trace-message.js';
@@ -78,7 +77,6 @@ export function errorFromMessage(message: ErrorMessage): KvError {
 
 /** A reason from a later release counts as none. */
 function factsIn(message: ErrorMessage): ErrorFacts {
-  if (message.reason === undefined) return olderErrorFacts(message);
   const { subject, brief, highestBoot } = message;
   const reason = ERROR_REASONS.find((one) => one === message.reason);
   return { reason, subject, brief, highestBoot };

@@ -4,7 +4,6 @@ import { NAMESPACE_MODES } from '../../core/metadata/cluster-metadata.js';
 import {
   mapOptions,
   NAMESPACE_OPTIONS,
-  OPTION_NAMES,
   removes,
   type OptionEdits,
   type OptionName,
@@ -27,9 +26,6 @@ import type {
 import { operating } from '../access-rule.js';
 import { required } from './required.js';
 import { wordOf } from './words.js';
-
-/** They make an older node refuse an action, instead of ignoring its options. */
-const ACTION_SUFFIXES = new RegExp(suffixesOf(OPTION_NAMES).join('|'), 'g');
 
 const modeOf = wordOf(...NAMESPACE_MODES);
 
@@ -90,38 +86,25 @@ export function changeToMessage(change: NamespaceChange): ChangeNamespaceRequest
     case 'create': {
       const { name, mode, home, replication = {} } = change.namespace;
       const action = mode === 'lww' ? 'create' : `create-${mode}`;
-      return { name, home, replication, ...actionWith(action, change.namespace) };
+      return { name, home, replication, action, ...sentOptions(change.namespace) };
     }
     case 'alter':
-      return { name: change.name, replication: {}, ...actionWith('alter', change) };
+      return { name: change.name, replication: {}, action: 'alter', ...sentOptions(change) };
     case 'drop':
-      return { name: change.name, replication: {}, ...actionWith('drop', {}) };
+      return { name: change.name, replication: {}, action: 'drop', ...sentOptions({}) };
   }
 }
 
-/** Returns a request's options, and its action with their suffixes. */
-function actionWith(
-  action: string,
-  edits: OptionEdits,
-): Pick<ChangeNamespaceRequest, 'action' | OptionName> {
-  const given = OPTION_NAMES.filter((name) => edits[name] !== undefined);
+function sentOptions(edits: OptionEdits): Pick<ChangeNamespaceRequest, OptionName> {
   const sent = mapOptions((name) =>
     removes(edits, name) ? NAMESPACE_OPTIONS[name].off?.sent : edits[name],
   ) as SentOptions;
-  return {
-    ...sent,
-    action: action + suffixesOf(given).join(''),
-    defaultLevel: sent.defaultLevel ?? '',
-  };
+  return { ...sent, defaultLevel: sent.defaultLevel ?? '' };
 }
 
-function suffixesOf(names: readonly OptionName[]): readonly string[] {
-  return [...new Set(names.flatMap((name) => NAMESPACE_OPTIONS[name].suffix ?? []))];
-}
-
-/** Returns the action of a `ChangeNamespace` request without its suffixes. */
+/** Returns the action of a `ChangeNamespace` request without the suffixes that a caller may add. */
 export function plainAction({ action }: ChangeNamespaceRequest): string {
-  return action.replace(ACTION_SUFFIXES, '');
+  return action.replace(/-with-(?:limits|compression|changes|grace)/g, '');
 }
 
 /** Parses a `ChangeNamespace` request. @throws KvError KV_USAGE for an unknown action */

@@ -145,7 +145,6 @@ export function changeRequestToMessage({
   const { node = '', ...rest } = { node: '', ...change };
   return {
     ...{ ...NOTHING, ...rest, node, ...how },
-    // An older node would ignore a field, but refuses an action that it does not know.
     ...('isForgotten' in change && change.isForgotten && { action: `${change.action}-and-forget` }),
     expected: [...(how.expected ?? [])],
     lose: 'lose' in change ? [...(change.lose ?? [])] : [],
@@ -228,7 +227,6 @@ function changeOf(message: ChangeTopologyRequest): TopologyChange {
     default:
       throw badUsage(
         `unknown topology action ${JSON.stringify(action)}: use leave, remove, forget, replace, replace-and-forget, replace-host, replace-host-and-forget, replicate, rebalance, set-racks, discard, commit, pause, resume, cancel, limit, heal, maintain, serve, recover, add-dc, retire-dc, abandon-dc`,
-        { reason: 'unknown-action' },
       );
   }
 }

@@ -1,4 +1,3 @@
-import { olderEventFacts } from '../../core/older-sentences.js';
 import type { EventView, WatchTick } from '../../core/views/event-views.js';
 import {
   observersOf,
@@ -115,20 +114,14 @@ export function hintRows(state: State): readonly TargetHints[] {
 const SAME_VERDICT_MS = 15_000;
 const distinctEvents = new WeakMap<readonly EventView[], readonly EventView[]>();
 
-/** Returns the reason and subject of a gossip or metadata event, from a node of any release. */
-export function eventFacts(event: EventView): Pick<EventView, 'reason' | 'subject'> {
-  return event.reason === undefined ? olderEventFacts(event) : event;
-}
-
 /** Returns the events, oldest first. What several nodes logged about the cluster appears once. */
 export function shownEvents(state: State): readonly EventView[] {
   const { events } = shownFacts(state);
   const latest = new Map<string, { readonly untilMs: number; readonly nodes: Set<string> }>();
   const isNew = (event: EventView): boolean => {
-    const { kind, message, node, atMs } = event;
+    const { kind, message, node, atMs, subject, reason } = event;
     if (kind !== 'gossip' && kind !== 'metadata') return true;
     // After `n2 down:`, each node gives its own figures.
-    const { subject, reason } = eventFacts(event);
     const topic = kind === 'gossip' ? [subject, reason].join() : message;
     const first = latest.get(topic);
     const isRepeat = first !== undefined && atMs <= first.untilMs && !first.nodes.has(node);

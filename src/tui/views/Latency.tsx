@@ -42,7 +42,6 @@ const USES: readonly (readonly [
 
 const ABSENCES: Readonly<Record<string, string>> = {
   unreachable: 'no response',
-  'too-old': 'older version',
 };
 const CAUSE_ROLES: Readonly<Record<string, Role>> = {
   failures: 'bad',

@@ -20,7 +20,6 @@ export class ScriptedPeer implements PeerHandler {
   readonly name: string;
   readonly seen: ({ from: Hello } & DataCall)[] = [];
   readonly refusals: { address: PeerAddress; error: KvError }[] = [];
-  wireMax = 1;
   refuse: KvError | undefined;
   /** If undefined, the node never replies. */
   reply: ((request: DataRequest, call: DataCall) => DataReply | undefined) | undefined = () => ({
@@ -47,7 +46,7 @@ export class ScriptedPeer implements PeerHandler {
     nonce: '00000000000000aa',
     sequence: 42,
     wireMin: 1,
-    wireMax: this.wireMax,
+    wireMax: 1,
     format: METADATA_FORMAT,
   });
 

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import { LIMITS } from '../../../src/core/limits.js';
-import { RUNS_SINCE, type DataReply, type DataRequest } from '../../../src/core/messages.js';
+import type { DataReply, DataRequest } from '../../../src/core/messages.js';
 import { DATA_PREFIX } from '../../../src/core/version/data-key.js';
 import { RECORD_OVERHEAD } from '../../../src/core/version/record-codec.js';
 import type { PeerAddress, PeerLink, Transport } from '../../../src/env/transport.js';
@@ -337,52 +337,42 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
       expect(caller.refusals[0]!.error.code).toBe('KV_IDENTITY_REMOVED');
     });
 
-    it.each([1, RUNS_SINCE])(
-      'carries the largest record of a repair in version %i',
-      async (wireMax) => {
-        caller.wireMax = answerer.wireMax = wireMax;
-        await send(read);
-        const record = new Uint8Array(LIMITS.valueBytesHard + 64).fill(7);
-        const dataKey = new Uint8Array(10 + LIMITS.keyBytes).fill(DATA_PREFIX);
-        answerer.repairReply = { kind: 'fetched', records: [record] };
-        const fetch = { kind: 'fetch', dataKeys: [dataKey] } as const;
-        const fetched = await settled(link.repair({ epoch: 7, namespace: 1, body: fetch }, 10_000));
-        expect(fetched).toMatchObject({
-          value: { kind: 'fetched', records: [{ length: record.length }] },
-        });
-        answerer.repairReply = {
-          kind: 'applied',
-          queuedBytes: 0,
-          clients: { state: 'late', pressure: 1 },
-        };
-        const apply = { kind: 'apply', copies: [{ dataKey, record }], drops: [] } as const;
-        const request = { epoch: 7, namespace: 1, body: apply };
-        expect(await settled(link.repair(request, 10_000))).toMatchObject({
-          value: { kind: 'applied', queuedBytes: 0, clients: { state: 'late', pressure: 1 } },
-        });
-      },
-    );
+    it('carries the largest record of a repair', async () => {
+      const record = new Uint8Array(LIMITS.valueBytesHard + 64).fill(7);
+      const dataKey = new Uint8Array(10 + LIMITS.keyBytes).fill(DATA_PREFIX);
+      answerer.repairReply = { kind: 'fetched', records: [record] };
+      const fetch = { kind: 'fetch', dataKeys: [dataKey] } as const;
+      const fetched = await settled(link.repair({ epoch: 7, namespace: 1, body: fetch }, 10_000));
+      expect(fetched).toMatchObject({
+        value: { kind: 'fetched', records: [{ length: record.length }] },
+      });
+      answerer.repairReply = {
+        kind: 'applied',
+        queuedBytes: 0,
+        clients: { state: 'late', pressure: 1 },
+      };
+      const apply = { kind: 'apply', copies: [{ dataKey, record }], drops: [] } as const;
+      const request = { epoch: 7, namespace: 1, body: apply };
+      expect(await settled(link.repair(request, 10_000))).toMatchObject({
+        value: { kind: 'applied', queuedBytes: 0, clients: { state: 'late', pressure: 1 } },
+      });
+    });
 
-    it.each([1, RUNS_SINCE])(
-      'delivers repair requests, replies and errors unchanged in version %i',
-      async (wireMax) => {
-        caller.wireMax = answerer.wireMax = wireMax;
-        await send(read);
-        for (const [query, reply] of REPAIR_EXAMPLES) {
-          answerer.repairReply = reply;
-          const request = { epoch: 7, namespace: 1, body: query };
-          const responded = await settled(link.repair(request, LEFT_MS));
-          expect(plain(responded)).toEqual(plain({ status: 'fulfilled', value: reply }));
-          expect(plain(answerer.requests.at(-1))).toEqual(plain(request));
-        }
-        answerer.controlError = new KvError('KV_EPOCH_CHANGED', 'the owners changed');
-        const body = { kind: 'begin', runs: [{ from: 0, to: 1 }] } as const;
-        const failed = await settled(link.repair({ epoch: 7, namespace: 1, body }, 1_000));
-        expect(failed).toMatchObject({
-          reason: { code: 'KV_EPOCH_CHANGED', message: 'the owners changed' },
-        });
-      },
-    );
+    it('delivers repair requests, replies and errors unchanged', async () => {
+      for (const [query, reply] of REPAIR_EXAMPLES) {
+        answerer.repairReply = reply;
+        const request = { epoch: 7, namespace: 1, body: query };
+        const responded = await settled(link.repair(request, LEFT_MS));
+        expect(plain(responded)).toEqual(plain({ status: 'fulfilled', value: reply }));
+        expect(plain(answerer.requests.at(-1))).toEqual(plain(request));
+      }
+      answerer.controlError = new KvError('KV_EPOCH_CHANGED', 'the owners changed');
+      const body = { kind: 'begin', runs: [{ from: 0, to: 1 }] } as const;
+      const failed = await settled(link.repair({ epoch: 7, namespace: 1, body }, 1_000));
+      expect(failed).toMatchObject({
+        reason: { code: 'KV_EPOCH_CHANGED', message: 'the owners changed' },
+      });
+    });
 
     it('fails pending requests when the link is closed', async () => {
       answerer.reply = undefined;

@@ -123,7 +123,7 @@ it(
   },
 );
 
-it('the node of 0.4.0 gets its share of a decommission, and no write is lost', async () => {
+it('the node of the last release gets its share of a decommission, and no write is lost', async () => {
   await kv('stream limit 1GiB');
   await kv('node decommission n2 --confirm n2 --checks enabled');
   await expectWholeCopies(/n3|n4/);

@@ -7,7 +7,6 @@ import type { AdminCall } from '../../../src/core/messages.js';
 import type { WatchTick } from '../../../src/core/views/event-views.js';
 import { AdminService } from '../../../src/generated/kv/v1/admin.js';
 import type { ForwardResult } from '../../../src/node/reports/admin-forwarder.js';
-import { GrpcListener } from '../../../src/server/grpc/grpc-listener.js';
 import { assert } from '../../../src/stdx/assert.js';
 import {
   openClientPort,
@@ -147,14 +146,6 @@ describe('forwarded admin calls', () => {
     });
   });
 
-  it('fall back to a direct call if either node runs an earlier release', async () => {
-    const far = await open({ admin: { storage: async () => STORAGE } });
-    const n3 = { host: LOOPBACK, port: far.port, node: 'n3' };
-    const beforeOld = await open({ forward: async () => ({ kind: 'too-old', node: 'n3' }) });
-    for (const entry of [beforeOld.port, await openOldPort()])
-      expect(await clientOf(entry).askNode(n3, (node, ms) => node.storage(ms))).toEqual(STORAGE);
-  });
-
   it('fall back to a direct call if the other nodes cannot reach the target', async () => {
     const error = new KvError('KV_UNREACHABLE', 'n3 did not respond (10.0.0.3:8400: no response)');
     const entry = await open({ forward: async () => ({ kind: 'failed', error }) });
@@ -186,13 +177,4 @@ describe('forwarded admin calls', () => {
     const client = clientOf(silent.port, entry.port);
     expect(await client.askNode(n3, (node, ms) => node.storage(ms))).toEqual(STORAGE);
   });
-
-  /** The client port of a node that does not know the method `Forward`. */
-  async function openOldPort(): Promise<number> {
-    const listener = new GrpcListener('client', realEnv());
-    closing.push(() => listener.close());
-    const { describe: known } = AdminService;
-    listener.server.addService({ known }, { known: () => undefined });
-    return await listener.listen({ host: LOOPBACK, port: 0 });
-  }
 });

@@ -1,10 +1,12 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { RUNS_SINCE } from '../../../src/core/messages.js';
 import type { Timer } from '../../../src/env/clock.js';
 import type { PeerHandler } from '../../../src/env/transport.js';
+import { PeerService } from '../../../src/generated/kv/peer/v1/peer.js';
 import { SystemClock } from '../../../src/host/system-clock.js';
 import { GrpcTransport } from '../../../src/node/io/grpc/grpc-transport.js';
-import { firstHello, READ, realEnv } from '../../support/rpc/grpc-fixtures.js';
+import { Connection } from '../../../src/rpc/connection.js';
+import { repairRequestBody } from '../../../src/rpc/wire/repair-message.js';
+import { firstHello, realEnv } from '../../support/rpc/grpc-fixtures.js';
 
 const IDLE_MS = 600_000;
 const LEFT_MS = 60_000;
@@ -45,7 +47,7 @@ async function openNode(name: string) {
     meta: vi.fn(),
     repair: vi.fn<PeerHandler['repair']>(async () => REPLY),
   } satisfies PeerHandler;
-  transport.start(handler, () => ({ ...firstHello(name), wireMax: RUNS_SINCE }));
+  transport.start(handler, () => firstHello(name));
   const address = { host: '127.0.0.1', port: 0 };
   address.port = await transport.listen(address);
   return { clock, transport, handler, address };
@@ -54,8 +56,6 @@ async function openNode(name: string) {
 async function openPair() {
   const [driver, peer] = [await openNode('a'), await openNode('b')];
   const link = driver.transport.link(peer.address);
-  // The link learns the peer's version from its first hello.
-  await new Promise((resolve) => link.data(READ, LEFT_MS, resolve));
   return { driver, peer, repair: () => link.repair(REQUEST, LEFT_MS), link };
 }
 
@@ -92,4 +92,18 @@ describe('the stream for repair requests', () => {
     link.close();
     expect(await late).toMatchObject({ code: 'KV_UNREACHABLE' });
   });
+});
+
+it('serves a unary repair request, which the last release sends before it has a hello', async () => {
+  const { clock, address, handler } = await openNode('b');
+  const connection = new Connection(address, clock);
+  onTestFinished(() => connection.discard());
+  const message = { ...REQUEST, hello: firstHello('a'), remainingMs: LEFT_MS };
+  const { body } = await connection.unary(
+    PeerService.repair,
+    { ...message, body: repairRequestBody(REQUEST.body) },
+    LEFT_MS,
+  );
+  expect(body).toMatchObject({ $case: 'fetched' });
+  expect(handler.repair.mock.calls[0]?.[1]).toMatchObject(REQUEST);
 });

@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest';
 import type { HotQuery } from '../../../src/core/hot/hot-views.js';
-import { HOT_COUNTS_SINCE, type Hello } from '../../../src/core/messages.js';
 import { clusterViewOf } from '../../../src/core/metadata/cluster-view.js';
 import { tokenOf } from '../../../src/core/ring/token.js';
 import type { PeerLink } from '../../../src/env/transport.js';
@@ -29,8 +28,7 @@ function clusterOf(size: number) {
       ]),
   );
   let requests = 0;
-  const linkTo = (nodeId: string): Pick<PeerLink, 'remote' | 'meta'> => ({
-    remote: () => ({ wireMax: HOT_COUNTS_SINCE }) as Hello,
+  const linkTo = (nodeId: string): Pick<PeerLink, 'meta'> => ({
     meta: (request) => {
       requests++;
       const periods =

@@ -6,13 +6,13 @@ const SEEDS = 6;
 const IDLE_MS = 10_000;
 const UPDATES = 4;
 
-/** Mean figures of idle clusters in which the first `earlier` nodes run an earlier release. */
-async function measured(size: number, earlier: number) {
+/** Mean figures of idle clusters whose digests carry tags, or do not. */
+async function measured(size: number, hasTags: boolean) {
   const mean = { requests: 0, newsMs: 0, downMs: 0 };
   for (let seed = 1; seed <= SEEDS; seed++) {
     const cluster = new GossipCluster(size, seed);
+    cluster.hasTags = hasTags;
     for (let i = 1; i <= size; i++) {
-      if (i <= earlier) cluster.earlier.add(`n${i}`);
       cluster.start(`n${i}`);
       await cluster.scheduler.advance((seed * i * 379) % (2_000 / size));
     }
@@ -37,15 +37,12 @@ async function measured(size: number, earlier: number) {
 
 describe('an idle cluster', () => {
   it.each([3, 12])(
-    'of %i needs half the requests of earlier releases, and is as quick with news and deaths, also beside them',
+    'of %i needs half the requests with tags in its digests, and is as quick with news and deaths',
     async (size) => {
-      const earlier = await measured(size, size);
-      const [mixed, now] = [await measured(size, size / 2), await measured(size, 0)];
-      expect(now.requests / earlier.requests).toBeLessThan(0.55);
-      for (const { newsMs, downMs } of [mixed, now]) {
-        expect(newsMs).toBeLessThan(1.05 * earlier.newsMs);
-        expect(downMs).toBeLessThan(1.03 * earlier.downMs);
-      }
+      const [plain, tagged] = [await measured(size, false), await measured(size, true)];
+      expect(tagged.requests / plain.requests).toBeLessThan(0.55);
+      expect(tagged.newsMs).toBeLessThan(1.05 * plain.newsMs);
+      expect(tagged.downMs).toBeLessThan(1.03 * plain.downMs);
     },
   );
 

@@ -1,7 +1,6 @@
 import { expect, it } from 'vitest';
 import type { KvClient } from '../../../src/client/client.js';
 import type { ScanOptions } from '../../../src/client/scan.js';
-import type { PeerLink } from '../../../src/env/transport.js';
 import { NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
 import { collect, ScanCluster } from '../../support/scan/scan-cluster.js';
 
@@ -93,36 +92,4 @@ it('a page ends between two tags, unless one tag fills it', async () => {
       .length;
   expect(tags.map(pagesWith)).toEqual([3, ...tags.slice(1).map(() => 1)]);
   expect(pages.flatMap(({ entries }) => entries)).toHaveLength(25 + 39 * 7);
-});
-
-it('a scan shows every acknowledged write while voters ignore ranges, as release 0.2.0 does', async () => {
-  const older = (link: PeerLink): PeerLink => {
-    const data = link.data.bind(link);
-    link.data = (request, remainingMs, done) => {
-      const isRead = request.kind === 'serial' && 'range' in request.body;
-      data(
-        isRead
-          ? { ...request, body: Object.assign({}, request.body, { range: undefined }) }
-          : request,
-        remainingMs,
-        done,
-      );
-    };
-    return link;
-  };
-  const cluster = await serialCluster((each) => {
-    const { observer } = each;
-    each.observer = observer && {
-      ...observer,
-      launched: (run, env) => {
-        const link = env.transport.link.bind(env.transport);
-        env.transport.link = (address) => older(link(address));
-        return observer.launched(run, env);
-      },
-    };
-  });
-  for (let count = 1; count <= 5; count++) {
-    await cluster.run(cluster.via('n1').put(`{bank}:${count}`, 'v', WHERE));
-    expect(await cluster.keys('n2', { tag: 'bank', ...WHERE })).toHaveLength(count);
-  }
 });

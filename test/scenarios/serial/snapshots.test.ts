@@ -19,30 +19,9 @@ const COMMON = { namespace: NAMESPACE, level: '', trace: false };
 const EMPTY = new Uint8Array(0);
 
 let cluster: BootedCluster;
-/** The metadata format that n3 seems to have. */
-let formatOfN3: number | undefined;
 
 beforeAll(async () => {
-  cluster = await BootedCluster.of(3, 1, (booting) => {
-    booting.observer = {
-      launched: (_, env) => {
-        const linkTo = env.transport.link.bind(env.transport);
-        env.transport.link = (address) => {
-          const link = linkTo(address);
-          const remote = link.remote.bind(link);
-          if (address.host === 'n3')
-            link.remote = () => {
-              const hello = remote();
-              return hello && { ...hello, format: formatOfN3 ?? hello.format };
-            };
-          return link;
-        };
-        return env;
-      },
-      up: () => undefined,
-      failed: () => undefined,
-    };
-  });
+  cluster = await BootedCluster.of(3);
   await createNamespace(cluster, { defaultTtlMs: DEFAULT_TTL_MS });
 });
 
@@ -241,18 +220,4 @@ it('a forwarded read counts only on the node that the client asked', async () =>
   const { nodes } = await stage.run(stage.at(X).node.admin.status());
   const reading = nodes.filter(({ report }) => (report?.reads.perSecond ?? 0) > 0);
   expect(reading.map(({ name }) => name)).toEqual([X]);
-});
-
-it('a member of release 0.2.0 blocks the new requests, and no others', async () => {
-  formatOfN3 = 6;
-  await cluster.scheduler.advance(1_000);
-  const refusal = {
-    code: 'KV_PLAN_REFUSED',
-    message: expect.stringMatching(/^n3 .* Redis/) as string,
-  };
-  expect(await send(snapshotRequest(['k']))).toMatchObject(refusal);
-  expect(await transact(put('k', 'v', { expiresAtMs: 'never' }))).toMatchObject(refusal);
-  expect(await transact(put('k', 'v'))).toMatchObject({ kind: 'written' });
-  formatOfN3 = undefined;
-  expect(await send(snapshotRequest(['k']))).toMatchObject({ kind: 'read' });
 });

@@ -62,12 +62,12 @@ describe('the status', () => {
     }
   });
 
-  it('of 300 members is under 1 MB, even with a dead rack and peers of an older release', async () => {
-    const { admin } = clusterOf({ members: 300, sees: disputed, isOld: (at) => at % 10 === 1 });
+  it('of 300 members is under 1 MB, even with a dead rack', async () => {
+    const { admin } = clusterOf({ members: 300, sees: disputed });
     expect(StatusResponse.encode(await admin.status()).finish().length).toBeLessThan(1e6);
   });
 
-  it('of 1,200 members fits a tick when all views differ, also for an older client', async () => {
+  it('of 1,200 members fits a tick when all views differ, also when complete', async () => {
     const { admin } = clusterOf({ members: 1_200, sees: disputed });
     const tick = tickToMessage(await admin.tick(0, true));
     const bytes = withPreparedResponses(AdminService.watch).responseSerialize(
@@ -184,19 +184,16 @@ describe('the answering node', () => {
 });
 
 describe('the liveness views of a large cluster', () => {
-  it.each([false, true])(
-    'arrive unchanged from new and older peers (complete: %s)',
-    async (complete) => {
-      const { admin } = clusterOf({ members: 50, sees: disputed, isOld: (at) => at % 2 === 1 });
-      const bytes = GossipResponse.encode(gossipToMessage(await admin.gossip(complete))).finish();
-      const { observers, nodes } = gossipFromMessage(GossipResponse.decode(bytes));
-      expect(observers.map(({ sees }) => sees && Object.values(sees))).toEqual(
-        nodes.map((_, from) =>
-          from % 3 === 2 ? undefined : nodes.map((_node, at) => disputed(from, at)),
-        ),
-      );
-    },
-  );
+  it.each([false, true])('arrive unchanged (complete: %s)', async (complete) => {
+    const { admin } = clusterOf({ members: 50, sees: disputed });
+    const bytes = GossipResponse.encode(gossipToMessage(await admin.gossip(complete))).finish();
+    const { observers, nodes } = gossipFromMessage(GossipResponse.decode(bytes));
+    expect(observers.map(({ sees }) => sees && Object.values(sees))).toEqual(
+      nodes.map((_, from) =>
+        from % 3 === 2 ? undefined : nodes.map((_node, at) => disputed(from, at)),
+      ),
+    );
+  });
 
   it('are grouped if they are equal', async () => {
     const view = await clusterOf({ members: 600, sees: deadRack() }).admin.gossip();

@@ -1,5 +1,4 @@
 import { expect, it } from 'vitest';
-import type { MetaReply } from '../../../src/core/messages.js';
 import { clusterViewOf } from '../../../src/core/metadata/cluster-view.js';
 import type { PeerLivenessView } from '../../../src/core/views/node-views.js';
 import { pause } from '../../../src/env/pause.js';
@@ -13,7 +12,7 @@ import { SimProcess } from '../../../src/sim/sim-process.js';
 import { HEALTHY_FIGURES } from '../../support/latency/figures.js';
 import { clusterOfSize, idOf } from '../../support/metadata/states.js';
 
-it('finds one starved node among 1,200, beside a dead and an older one', async () => {
+it('finds one starved node among 1,200, beside a dead one', async () => {
   const scheduler = new Scheduler(eachTurn);
   const clock = new SimProcess('n1', scheduler);
   const view = clusterViewOf(clusterOfSize(1_200));
@@ -32,7 +31,6 @@ it('finds one starved node among 1,200, beside a dead and an older one', async (
   const linkTo = (nodeId: string): Pick<PeerLink, 'meta'> => ({
     meta: async () => {
       requests++;
-      if (nodeId === idOf(3)) return { kind: 'report' } as MetaReply;
       if (nodeId === idOf(700)) await pause(clock, 4_000);
       return { kind: 'latency', windows: measured(nodeId === idOf(700) ? 0.8 : 0.1) };
     },
@@ -53,7 +51,7 @@ it('finds one starved node among 1,200, beside a dead and an older one', async (
   const first = await ask();
   const down = { cause: 'down', nodes: ['n2'] };
   expect(first.findings).toMatchObject([{ cause: 'paused', nodes: ['n700'] }, down]);
-  expect(first.uncounted.map(({ cause }) => cause)).toEqual(['down', 'too-old', 'unreachable']);
+  expect(first.uncounted.map(({ cause }) => cause)).toEqual(['down', 'unreachable']);
   const listed = first.nodes.map(({ node, figures }) => ({
     node,
     figures: figures && withLists(figures),

@@ -55,8 +55,8 @@ export class GossipCluster {
   /** The buggify branches, shared by all nodes. */
   readonly unlikely = new UnlikelyBranches();
   readonly nodes = new Map<string, GossipNode>();
-  /** The nodes that gossip as releases before 0.6.0 do: they neither send tags nor read them. */
-  readonly earlier = new Set<string>();
+  /** False strips the tags from all digests, to show what they save. */
+  hasTags = true;
   /** The control requests that have arrived. */
   requests = 0;
   readonly #names: readonly string[];
@@ -116,7 +116,7 @@ export class GossipCluster {
           done({ kind: 'failed', code: 'KV_NOT_READY', message: 'only gossip runs here' });
         },
         control: (from, request, remainingMs) =>
-          membership.handleControl(from, this.#arrived(request, [from.name, name]), remainingMs),
+          membership.handleControl(from, this.#arrived(request), remainingMs),
         meta: () => Promise.reject(new KvError('KV_NOT_READY', 'only gossip runs here')),
         repair: () => Promise.reject(new KvError('KV_NOT_READY', 'only gossip runs here')),
         refused: () => undefined,
@@ -132,9 +132,9 @@ export class GossipCluster {
     return node;
   }
 
-  #arrived(request: ControlRequest, ends: readonly string[]): ControlRequest {
+  #arrived(request: ControlRequest): ControlRequest {
     this.requests += 1;
-    if (request.kind !== 'gossip-digests' || !ends.some((end) => this.earlier.has(end)))
+    if (request.kind !== 'gossip-digests' || this.hasTags)
       return request;
     return { ...request, digests: request.digests.map((one) => ({ ...one, factsTag: undefined })) };
   }

@@ -1,5 +1,5 @@
 import { KvError } from '../../../src/core/errors.js';
-import { FORWARDING_SINCE, type DataReply, type DataRequest } from '../../../src/core/messages.js';
+import type { DataReply, DataRequest } from '../../../src/core/messages.js';
 import type { MetadataChange, NamespaceSpec } from '../../../src/core/metadata/cluster-metadata.js';
 import { namespaceNamed } from '../../../src/core/metadata/namespaces.js';
 import type { ClientRequest, ClientResult } from '../../../src/core/operations.js';
@@ -56,6 +56,7 @@ export class SerialCluster extends BootedCluster {
   readonly #reach = new Map<string, Reach>();
   readonly #held = new Map<string, (() => void)[]>();
   /** The newest link of each pair, because a peer's restart replaces it while messages are held. */
+  readonly #steeredLinks = new Map<string, PeerLink>();
   readonly #senders = new Map<string, PeerLink['data']>();
   /** D's links, by peer. */
   readonly #links = new Map<string, PeerLink>();
@@ -215,10 +216,13 @@ export class SerialCluster extends BootedCluster {
         ? Promise.reject(new KvError('KV_NOT_READY', 'absent'))
         : repair(request, remainingMs);
     // A scenario chooses the replicas that each message reaches, so none goes through a forwarder.
-    const remote = link.remote.bind(link);
-    link.remote = () => {
-      const hello = remote();
-      return hello && { ...hello, wireMax: FORWARDING_SINCE - 1 };
+    this.#steeredLinks.set(`${from} ${link.address.nodeId}`, link);
+    const forward = link.forward.bind(link);
+    link.forward = ({ request, remainingMs, targets }, done) => {
+      if (targets.length === 0) forward({ request, remainingMs, targets }, done);
+      else link.data(request, remainingMs, done);
+      for (const target of targets)
+        this.#steeredLinks.get(`${from} ${target.nodeId}`)!.data(request, remainingMs, target.done);
     };
     const route = `${from} ${link.address.host}`;
     this.#senders.set(route, link.data.bind(link));

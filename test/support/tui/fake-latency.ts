@@ -22,7 +22,7 @@ export function fakeLatency(count: number): LatencyView {
   const slow = `n${count}`;
   const uncounted = [
     { node: 'n2', cause: 'down' },
-    { node: 'n3', cause: 'too-old' },
+    { node: 'n3', cause: 'unreachable' },
   ];
   const message = `writes are slow because the process of ${slow} is paused 50% of the time, for up to 1.0s`;
   return {

@@ -23,7 +23,7 @@ export const HOT_VIEW: HotView = {
   nodes: 4,
   uncounted: [
     { node: 'n3', cause: 'down' },
-    { node: 'n5', cause: 'too-old' },
+    { node: 'n5', cause: 'unreachable' },
   ],
   keys: [
     HOT_KEY,
@@ -64,7 +64,7 @@ export function routerReport(n: number, changes: Partial<RouterReport> = {}): Ro
     name: 'edge',
     host: `r${n}`,
     address: `r${n}:7400`,
-    release: '0.3.0',
+    release: '1.0.0',
     state: 'up',
     uptimeMs: 3_600_000,
     workers: 8,

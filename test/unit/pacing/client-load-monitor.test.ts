@@ -153,7 +153,7 @@ it.each([
   [50, 0],
   [400, 0.25],
   [1_000, 1],
-])('tells older peers that %i requests a second are a pressure of %f', (perSecond, pressure) => {
+])('says that %i requests a second are a pressure of %f', (perSecond, pressure) => {
   const { monitor, run } = start();
   run(2, { perSecond });
   expect(monitor.load().pressure).toBeCloseTo(pressure);

@@ -1,15 +1,14 @@
 import type { Socket } from 'node:net';
 import { expected as expectedError, KvError, refusesIdentity } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
-import {
-  RUNS_SINCE,
-  type ControlReply,
-  type ControlRequest,
-  type DataReply,
-  type DataRequest,
-  type Hello,
-  type MetaReply,
-  type MetaRequest,
+import type {
+  ControlReply,
+  ControlRequest,
+  DataReply,
+  DataRequest,
+  Hello,
+  MetaReply,
+  MetaRequest,
 } from '../../../core/messages.js';
 import type { RepairReply, RepairRequest } from '../../../core/repair/repair-messages.js';
 import type { ReplaceableLink } from '../../../env/tls.js';
@@ -28,8 +27,6 @@ import { controlCodec } from '../../../rpc/wire/control-codec.js';
 import { dataCodec } from '../../../rpc/wire/data-codec.js';
 import { errorFromMessage } from '../../../rpc/wire/error-message.js';
 import { metaReplyOf, metaRequestBody } from '../../../rpc/wire/meta-message.js';
-import { decompressed } from '../../../rpc/wire/repair-codec.js';
-import { repairReplyOf, repairRequestBody } from '../../../rpc/wire/repair-message.js';
 import { required } from '../../../rpc/wire/required.js';
 import { formatAddress } from '../../../stdx/address.js';
 import type { PeerDial } from '../../security/io/peer-gate.js';
@@ -199,7 +196,12 @@ export class GrpcPeerLink implements ReplaceableLink {
   }
 
   async meta(request: MetaRequest, remainingMs: number): Promise<MetaReply> {
-    const message = { ...this.#commonFields(remainingMs), body: metaRequestBody(request) };
+    const message = {
+      hello: this.#env.hello(),
+      // The field is an integer.
+      remainingMs: Math.max(1, Math.floor(remainingMs)),
+      body: metaRequestBody(request),
+    };
     const isAdmin = request.kind === 'admin';
     // A mutation must not even reach another node.
     const refusal = isAdmin ? refuseOtherNode(this.address, this.remote()) : undefined;
@@ -215,18 +217,8 @@ export class GrpcPeerLink implements ReplaceableLink {
     return this.#parseReply(connection, () => metaReplyOf(this.#bodyOf(connection, response)));
   }
 
-  async repair(request: RepairRequest, remainingMs: number): Promise<RepairReply> {
-    if ((this.remote()?.wireMax ?? 0) >= RUNS_SINCE)
-      return await this.#repairs.send(request, remainingMs);
-    const { epoch, namespace } = request;
-    const body = repairRequestBody(decompressed(request.body));
-    const message = { epoch, namespace, body, ...this.#commonFields(remainingMs) };
-    const connection = this.#repairConnection;
-    const response = await this.#trackCall(
-      connection,
-      connection.unary(PeerService.repair, message, remainingMs),
-    );
-    return this.#parseReply(connection, () => repairReplyOf(this.#bodyOf(connection, response)));
+  repair(request: RepairRequest, remainingMs: number): Promise<RepairReply> {
+    return this.#repairs.send(request, remainingMs);
   }
 
   close(): void {
@@ -309,14 +301,6 @@ export class GrpcPeerLink implements ReplaceableLink {
     }
   }
 
-  /**
-   * Fields common to all unary requests: the sender's hello and the remaining time, rounded down
-   * for the integer field.
-   */
-  #commonFields(remainingMs: number): { readonly hello: Hello; readonly remainingMs: number } {
-    return { hello: this.#env.hello(), remainingMs: Math.max(1, Math.floor(remainingMs)) };
-  }
-
   #parseReply<R>(connection: Connection, parse: () => R): R {
     try {
       return parse();
@@ -332,11 +316,11 @@ export class GrpcPeerLink implements ReplaceableLink {
   }
 
   /** Returns the body of a unary response, after checking that each side admits the other. */
-  #bodyOf<B extends { readonly $case: string }>(
+  #bodyOf(
     connection: Connection,
-    { hello, body }: UnaryReply<B>,
-  ): Exclude<B, RefusalBody> | undefined {
-    if (isRefused(body)) {
+    { hello, body }: MetaResponse,
+  ): Parameters<typeof metaReplyOf>[0] {
+    if (body?.$case === 'refused') {
       const error = errorFromMessage(body.value);
       this.#env.refused(error, hello);
       throw error;
@@ -344,8 +328,7 @@ export class GrpcPeerLink implements ReplaceableLink {
     const refusal =
       this.#admit(connection, required(hello)) ?? refuseOtherNode(this.address, hello);
     if (refusal !== undefined) throw refusal;
-    // The refusal case was excluded above.
-    return body as Exclude<B, RefusalBody> | undefined;
+    return body;
   }
 }
 
@@ -353,15 +336,4 @@ export class GrpcPeerLink implements ReplaceableLink {
 async function responds(connection: Connection): Promise<boolean> {
   const reply = await connection.unary(PROBE, undefined, LIMITS.requestMs).catch(expectedError);
   return !isNoResponse(reply);
-}
-
-type RefusalBody = Extract<NonNullable<MetaResponse['body']>, { $case: 'refused' }>;
-
-interface UnaryReply<B> {
-  readonly hello?: MetaResponse['hello'];
-  readonly body?: B | RefusalBody | undefined;
-}
-
-function isRefused(body: { readonly $case: string } | undefined): body is RefusalBody {
-  return body?.$case === 'refused';
 }

@@ -97,7 +97,6 @@ export class RepairStreams {
         'KV_READ_TIMEOUT',
         `${formatAddress(this.#connection.target)}: ${message}`,
       );
-    // A peer that was rolled back since its last hello does not know the method.
-    return new KvError(code === 'KV_NOT_A_KV_NODE' ? 'KV_UNREACHABLE' : code, message);
+    return new KvError(code, message);
   }
 }

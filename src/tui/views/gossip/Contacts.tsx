@@ -3,7 +3,7 @@ import type { ReactNode } from 'react';
 import type { ExchangeView, ProbeView } from '../../../core/views/gossip-views.js';
 import { formatAge, formatLatency } from '../../../stdx/figures.js';
 import { elapsedMs } from '../../state/state.js';
-import { Field, Line, Stack } from '../../widgets/Boxes.js';
+import { Field, Stack } from '../../widgets/Boxes.js';
 import { widest } from '../../widgets/columns.js';
 import { Rule } from '../../widgets/Rule.js';
 import { Text, useGlyphs } from '../../widgets/Text.js';
@@ -51,11 +51,6 @@ export function Contacts({
   return (
     <Stack width={width}>
       <Rule title="exchanges" />
-      {activity === undefined && (
-        <Line role="dim" wrap="wrap">
-          Nodes and routers report exchanges and probes from release 0.4.0.
-        </Line>
-      )}
       {exchanges.slice(0, rows - 1 - (rounds.length === 0 ? 0 : 1 + rounds.length)).map(contact)}
       {rounds.length > 0 && <Rule title="probe rounds" note={more > 0 && `${more} more`} />}
       {rounds.map(contact)}

@@ -1,7 +1,6 @@
 import { Box } from 'ink';
 import type { ReactNode } from 'react';
 import { GOSSIP_LIMITS, scaledMs } from '../../../core/gossip-limits.js';
-import { olderHasLeft } from '../../../core/older-sentences.js';
 import type { WatchTick } from '../../../core/views/event-views.js';
 import type { GossipNodeView, ProbeView } from '../../../core/views/gossip-views.js';
 import { VIEW_LIMITS } from '../../../core/views/view-limits.js';
@@ -151,7 +150,7 @@ function stepsOf(
 
 /** Whether the peer was marked down without a silence before it. */
 function hasLeft(peer: GossipNodeView): boolean {
-  return peer.liveness === 'down' && (peer.hasLeft ?? olderHasLeft(peer.reason));
+  return peer.liveness === 'down' && peer.hasLeft === true;
 }
 
 /** Gives the time from the first node's verdict to the last one's. */

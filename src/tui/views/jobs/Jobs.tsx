@@ -5,7 +5,6 @@ import { countOf, namesText, withoutLabel } from '../../../stdx/wording.js';
 import { jobLine } from '../../../wording/job-progress.js';
 import { allJobs, isRunning, jobRows, type JobRow } from '../../state/job-rows.js';
 import { bodyArea } from '../../state/layout.js';
-import { eventFacts } from '../../state/rows.js';
 import { shownFacts } from '../../state/state.js';
 import { Empty, Fitting } from '../../widgets/Boxes.js';
 import { EventList } from '../../widgets/EventList.js';
@@ -126,7 +125,7 @@ function NoJobs({ state }: StateProps): ReactNode {
 function pastEvents(events: readonly EventView[]): readonly EventView[] {
   const first = new Map<string, EventView>();
   for (const event of events) {
-    const isOfPlan = event.kind === 'metadata' && eventFacts(event).reason === 'plan';
+    const isOfPlan = event.kind === 'metadata' && event.reason === 'plan';
     if (isOfPlan && !first.has(event.message)) first.set(event.message, event);
   }
   return [...first.values()];

@@ -5,7 +5,7 @@ import { redisTrafficTexts } from '../../../core/views/redis-views.js';
 import { formatAge, formatLatency, UNKNOWN } from '../../../stdx/figures.js';
 import { trendOf } from '../../state/history.js';
 import { bodyArea, MIN_WIDE_COLUMNS } from '../../state/layout.js';
-import { eventFacts, matches, shownEvents } from '../../state/rows.js';
+import { matches, shownEvents } from '../../state/rows.js';
 import { elapsedMs, shownFacts, type State } from '../../state/state.js';
 import { pasted } from '../../text/advice.js';
 import { formatRate } from '../../text/format.js';
@@ -71,9 +71,7 @@ export function Node({ state, tick }: ViewProps): ReactNode {
   const rows = heights(state);
   const left = Math.min(50, Math.floor((width - 1) * (width < MIN_WIDE_COLUMNS ? 0.44 : 0.42))) - 1;
   const trend = trendOf(shownFacts(state).history, name);
-  const events = shownEvents(state).filter(
-    (event) => (eventFacts(event).subject ?? event.node) === name,
-  );
+  const events = shownEvents(state).filter((event) => (event.subject ?? event.node) === name);
   return (
     <>
       <Title state={state} tick={tick} node={node} />

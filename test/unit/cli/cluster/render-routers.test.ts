@@ -21,9 +21,9 @@ describe('routers and Redis listeners in the status', () => {
     expect(`\n${table ?? ''}`).toMatchInlineSnapshot(`
       "
       ROUTER   STATE       VERSION  CLIENTS  READS/s  WRITES/s  R p99  W p99  CACHED  UP  REDIS    CONNS  CMDS/s
-      r3:7400  silent 12s  0.3.0          -        -         -      -      -       -   -  -            -       -
-      r2:7400  draining    0.3.0        240    12.4k       800  3.2ms  6.1ms   90.0%  1h  -            -       -
-      r1:7400  up          0.3.0        240    12.4k       800  3.2ms  6.1ms   90.0%  1h  r1:6379     12    1500
+      r3:7400  silent 12s  1.0.0          -        -         -      -      -       -   -  -            -       -
+      r2:7400  draining    1.0.0        240    12.4k       800  3.2ms  6.1ms   90.0%  1h  -            -       -
+      r1:7400  up          1.0.0        240    12.4k       800  3.2ms  6.1ms   90.0%  1h  r1:6379     12    1500
       "
     `);
   });

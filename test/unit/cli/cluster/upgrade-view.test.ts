@@ -6,10 +6,12 @@ import {
   type UpgradeView,
 } from '../../../../src/cli/cluster/upgrade-view.js';
 import { METADATA_FORMAT } from '../../../../src/core/metadata/cluster-metadata.js';
+import { EARLIER_RELEASES } from '../../../../src/core/releases.js';
 import { PLAIN_OPTIONS } from '../../../support/cli/plain-options.js';
 import { STATUS } from '../../../support/views/every-field.js';
 
 const NEW = { metadata: METADATA_FORMAT, data: 2, metadataInUse: 4 };
+const [{ release: LAST }] = EARLIER_RELEASES;
 const DOWN = undefined;
 
 function viewOf(...nodes: readonly (Omit<NodeFormats, 'nodeId'> | undefined)[]): UpgradeView {
@@ -22,16 +24,21 @@ function viewOf(...nodes: readonly (Omit<NodeFormats, 'nodeId'> | undefined)[]):
 
 describe('the progress of an upgrade', () => {
   it('lets each feature wait only for the nodes that lack it', () => {
-    const { features } = viewOf(NEW, { metadata: 5, data: 2 }, { metadata: 4, data: 1 });
-    const [modes, ...later] = features.map(({ waitsFor }) => waitsFor.join());
-    expect(modes).toBe('n3');
-    expect(new Set(later)).toEqual(new Set(['n2,n3']));
+    const { features } = viewOf(NEW, { metadata: 10, data: 2 });
+    expect(features.at(-1)?.waitsFor).toEqual(['n2']);
   });
 
   it('rules out going back once any node has a newer metadata entry', () => {
     const view = viewOf(NEW, { ...NEW, metadataInUse: METADATA_FORMAT }, DOWN);
     expect(view.downgrades.slice(-3).map(({ possible }) => possible)).toEqual(['no', 'no', 'no']);
     expect(view.features.flatMap(({ unconfirmed }) => unconfirmed)).toEqual([]);
+  });
+
+  it('says that a return below the last release needs all nodes stopped', () => {
+    const { downgrades } = viewOf(NEW);
+    const reasonOf = (release: string) => downgrades.find((one) => one.release === release)?.reason;
+    expect(reasonOf(LAST)).not.toContain('stop');
+    expect(reasonOf('0.8.0')).toContain('stop all nodes');
   });
 
   it('promises nothing while a node is silent', () => {
@@ -49,7 +56,6 @@ describe('the progress of an upgrade', () => {
   ])('is not complete while a migration waits for %j', (waitsFor, text) => {
     const view = viewOf(NEW, { ...NEW, migration: { leftBytes: 1, waitsFor } });
     expect(view.complete).toBe(false);
-    expect(view.features.find(({ feature }) => feature === 'backup')?.waitsFor).toEqual(['n2']);
     expect(renderUpgrade(view, STATUS, PLAIN_OPTIONS)).toContain(text);
   });
 
@@ -73,7 +79,6 @@ describe('the progress of an upgrade', () => {
     ['0.9.0', '0.10.0', METADATA_FORMAT, false],
     ['0.9.0', '0.9.0', METADATA_FORMAT, true],
     ['0.10.0', '0.9.0', METADATA_FORMAT, true],
-    ['0.5.0', '0.5.0', 9, true],
   ])(
     'compares nodes that all run %s with the wanted %s',
     (...[release, wanted, metadata, complete]) => {
@@ -83,7 +88,7 @@ describe('the progress of an upgrade', () => {
       expect(view.complete).toBe(complete);
       const text = renderUpgrade(view, STATUS, PLAIN_OPTIONS);
       expect(text).toContain(complete ? 'is complete' : `with kv ${wanted}.`);
-      for (const { release: earlier = '', possible } of view.downgrades)
+      for (const { release: earlier, possible } of view.downgrades)
         expect(text).toMatch(new RegExp(`${earlier}  +${possible}: `));
     },
   );

@@ -47,7 +47,7 @@ describe('kv hot', () => {
           { hot: false },
         ],
       },
-      warnings: [{ code: 'KV_UNREACHABLE' }, { code: 'KV_MIXED_RELEASES' }],
+      warnings: [{ code: 'KV_UNREACHABLE' }, { code: 'KV_UNREACHABLE' }],
       partial: [{ node: 'n3' }, { node: 'n5' }],
     });
   });

@@ -132,16 +132,6 @@ describe('the planned ring', () => {
     expect(bytes / (moves.bytes ?? Number.NaN)).toBeCloseTo(1, 6);
   });
 
-  it("is omitted, with a warning, if a joining node's tokens are unknown", () => {
-    const { described } = ringResponses;
-    const nodes = described.nodes.map((node) => ({ ...node, plannedTokens: [] }));
-    const snapshot = ringSnapshot({ ...stagedResponses(JOIN), described: { ...described, nodes } });
-
-    expect(snapshot.pending).toBeUndefined();
-    expect(snapshot.warnings).toMatchObject([{ code: 'KV_MIXED_RELEASES' }]);
-    expect(ringSnapshot(both).warnings).toEqual([]);
-  });
-
   it("lists joining and leaving nodes and each node's future share", () => {
     const planned = plannedRing(ringSnapshot(both), exampleRing);
 

@@ -47,13 +47,13 @@ it.each(['--yes', 'n1 b', 'n1=', '=b', 'n1=b/c', 'n1=b,n2=c', 'n1=b n1=c', 'n1=b
   },
 );
 
-it.each([
-  ['cannot read the --rack of n2', { ...node('n2'), report: undefined }],
-  ['n2 runs an older version', node('n2')],
-])('--as-started is refused with "%s"', async (text, last) => {
-  const { exit, stderr } = await run('--as-started', last);
-  expect([exit, stderr]).toEqual([6, expect.stringContaining(text)]);
-});
+it.each([['cannot read the --rack of n2', { ...node('n2'), report: undefined }]])(
+  '--as-started is refused with "%s"',
+  async (text, last) => {
+    const { exit, stderr } = await run('--as-started', last);
+    expect([exit, stderr]).toEqual([6, expect.stringContaining(text)]);
+  },
+);
 
 it('the ring commands see the new rack, and no node that joins', () => {
   const staged = [{ ...stagedPlan.staged[0]!, kind: 'rebalance', node: 'n1', rack: 'z' } as const];

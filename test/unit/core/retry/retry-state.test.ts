@@ -103,16 +103,16 @@ it('a rate limit is tested again long before the named time', () => {
 });
 
 it.each([
-  ['patient', '5s', 'retry'],
-  ['patient', '2m', 'retry'],
-  ['quick', '5s', 'retry'],
-  ['quick', '2m', 'give-up'],
+  ['patient', 5_000, 'retry'],
+  ['patient', 120_000, 'retry'],
+  ['quick', 5_000, 'retry'],
+  ['quick', 120_000, 'give-up'],
 ] as const)(
-  'a %s call that finds a full disk and a replica down for %s leads to %s',
-  (patience, detail, kind) => {
+  'a %s call that finds a full disk and a replica down for %i ms leads to %s',
+  (patience, downMs, kind) => {
     const fail = failing({ patience });
     const full = new KvError('KV_DISK_FULL', '', {
-      replicas: [{ node: 'n2', state: 'down', detail }],
+      replicas: [{ node: 'n2', state: 'down', downMs }],
     });
     fail(full);
     expect(fail(full).kind).toBe(kind);

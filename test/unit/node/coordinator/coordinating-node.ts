@@ -122,7 +122,6 @@ export class CoordinatingNode {
   /** Writes that the coordinator handed over as hints. */
   readonly hinted: MissedWrite[] = [];
   keepsHints = true;
-  wireMax = 1;
   intercept: Intercept | undefined;
   notReady: KvError | undefined;
   clockOffsetMs: number | undefined;
@@ -142,7 +141,7 @@ export class CoordinatingNode {
   }
 
   hello(): Hello {
-    const wire = { wireMin: 1, wireMax: this.wireMax, format: 1 };
+    const wire = { wireMin: 1, wireMax: 1, format: 1 };
     return {
       clusterId: 'c'.repeat(16),
       nodeId: this.id,

@@ -35,8 +35,7 @@ class HotCluster {
 
   /** With more than three nodes, the coordinator is no replica. */
   static async start(options: TestClusterOptions = {}): Promise<HotCluster> {
-    const wireMax = Array.from({ length: options.nodes ?? 3 }, () => 5);
-    const cluster = await TestCluster.start({ wireMax, ...options });
+    const cluster = await TestCluster.start(options);
     const other = cluster.nodes.find(({ name }) => !cluster.ownersOf('k').includes(name));
     const hot = new HotCluster(cluster, other?.name ?? 'n1');
     await cluster.run(hot.coordinator, get('other', 'all'));
@@ -254,12 +253,9 @@ describe('the writes of a hot key', () => {
     expect(failed(defined(refused)).code).toBe('KV_DISK_FULL');
   });
 
-  it.each([
-    ['at level any', {}, 'any'],
-    ['while a replica is too old', { wireMax: [5, 4, 5] }, 'quorum'],
-  ])('are not merged %s', async (_, options, level) => {
-    const hot = await HotCluster.start(options);
-    const ends = await hot.all([1, 2, 3].map((ms) => hot.put(ms, level)));
+  it('are not merged at level any', async () => {
+    const hot = await HotCluster.start();
+    const ends = await hot.all([1, 2, 3].map((ms) => hot.put(ms, 'any')));
     expect(ends.map((end) => written(end).overwrittenBy)).toEqual(ends.map(() => undefined));
     await hot.cluster.scheduler.advance(10);
     expect(hot.served()).toHaveLength(9);

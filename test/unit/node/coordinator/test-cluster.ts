@@ -26,8 +26,6 @@ export interface TestClusterOptions {
   /** The data centre of each node; `dc1` for all by default. */
   readonly dcs?: readonly string[];
   readonly opened?: boolean;
-  /** The newest wire version of each node; 1 for all by default. */
-  readonly wireMax?: readonly number[];
 }
 
 /** Nodes on one virtual clock and network, with metadata that a test publishes. */
@@ -48,8 +46,6 @@ export class TestCluster implements TestWorld {
 
   static async start(options: TestClusterOptions = {}): Promise<TestCluster> {
     const cluster = new TestCluster(options);
-    for (const [i, wireMax] of (options.wireMax ?? []).entries())
-      cluster.nodes[i]!.wireMax = wireMax;
     for (const node of cluster.nodes) await node.start(cluster);
     cluster.publish(cluster.state);
     return cluster;

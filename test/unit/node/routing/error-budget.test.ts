@@ -11,8 +11,8 @@ function counted(error: KvError | undefined, startsMs: readonly number[], tookMs
   return Object.values(metrics.series('kv_availability_attempts_total'));
 }
 
-function downFor(detail: string): KvError {
-  return new KvError('KV_UNAVAILABLE', '', { replicas: [{ node: 'n2', state: 'down', detail }] });
+function downFor(downMs: number): KvError {
+  return new KvError('KV_UNAVAILABLE', '', { replicas: [{ node: 'n2', state: 'down', downMs }] });
 }
 
 describe('the error budget', () => {
@@ -34,16 +34,16 @@ describe('the error budget', () => {
     const starts = Array.from({ length: 100 }, (_, i) =>
       [0, 500, 1_000].map((ms) => i * 5_000 + ms),
     );
-    expect(counted(downFor('1s'), starts.flat())).toEqual([0, 300, 0]);
+    expect(counted(downFor(1_000), starts.flat())).toEqual([0, 300, 0]);
   });
 
   it('is spent once failures last nearly as long as a call', () => {
     const starts = Array.from({ length: 10 }, (_, i) => i * 1_000);
-    expect(counted(downFor('1s'), starts)).toEqual([0, 4, 6]);
+    expect(counted(downFor(1_000), starts)).toEqual([0, 4, 6]);
   });
 
   it('is spent by rare failures that a retry is unlikely to hide', () => {
-    expect(counted(downFor('5m'), [0])).toEqual([0, 0, 1]);
+    expect(counted(downFor(300_000), [0])).toEqual([0, 0, 1]);
     expect(counted(new KvError('KV_DISK_FULL', ''), [0])).toEqual([0, 0, 1]);
     expect(counted(new KvError('KV_READ_TIMEOUT', ''), [0], 2_000)).toEqual([0, 0, 1]);
   });

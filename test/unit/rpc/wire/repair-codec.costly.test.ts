@@ -48,7 +48,7 @@ it.each([1, 31_000, 62_000])('each request keeps its records in frames of %i byt
   expect(bodiesIn(frames)).toEqual(bodies);
 });
 
-it('an older peer gets uncompressed records', () => {
+it('a unary reply has uncompressed records', () => {
   expect(decompressed(apply)).toEqual({ ...apply, copies: [plain, plain, plain] });
 });
 

@@ -52,11 +52,6 @@ describe('the Gossip view', () => {
     expect(await after(3)).toMatch(/── n2 up[^]*n3 sees +x+━+/);
   });
 
-  it('draws phi and the verdicts for a node of an older release', () => {
-    const bench = new Bench(80, 24, 'gossip').tick({ ...fakeTick(SIX_NODES), activity: undefined });
-    expect(text(bench)).toMatch(/n4 down[^]*down in 5 of 5[^]*suspect 1.5[^]*0\.4\.0/);
-  });
-
   it('counts the verdicts of 300 nodes, whose tick is encoded in parts', async () => {
     const sees = (observer: number, member: number) =>
       member !== 299 ? 'up' : observer < 100 ? 'down' : observer < 250 ? 'suspect' : 'up';
