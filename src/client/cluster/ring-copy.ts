@@ -5,6 +5,7 @@ import type { Clock } from '../../env/clock.js';
 import { withinOrFail } from '../../env/within.js';
 import { inForeground } from '../../pacing/incremental.js';
 import type { RetryLoop } from '../operations/retry-loop.js';
+import { isLocal, type RoutedKey } from '../policies/route-policy.js';
 import type { ClientConnection, Endpoint } from '../transport.js';
 import { TokenMap } from './token-map.js';
 
@@ -13,6 +14,10 @@ export interface RingCopyParts {
   /** The client's data centre. Defaults to that of its rack, or else of the first endpoint to reply. */
   readonly dc: string | undefined;
   readonly rack: string | undefined;
+  /** Whether operations go to the replicas of their keys. Otherwise no key is ever looked up. */
+  readonly routesByToken: boolean;
+  /** The number of configured endpoints. */
+  readonly endpoints: number;
   /** Tries each node in turn until one replies. @throws KvError */
   readonly fetch: () => Promise<NodeRingView>;
   readonly retryLoop: RetryLoop;
@@ -77,6 +82,29 @@ export class RingCopy {
     return (dc ?? this.#map?.onlyDc) === this.#dc;
   }
 
+  /**
+   * Whether a request's level is a local one, which only the client's data centre may coordinate.
+   * The default of a namespace that the ring lacks may be one, so it counts as local.
+   */
+  staysLocal({ namespace, level }: RoutedKey): boolean {
+    if (level !== '') return isLocal(level);
+    const map = this.#map;
+    if (map === undefined || map.onlyDc !== undefined) return false;
+    const name = namespace || 'default';
+    return map.modeOf(name) === undefined || isLocal(map.defaultLevelOf(name) ?? '');
+  }
+
+  /**
+   * Keeps the ring fresh if a request at this level needs it. Returns whether the request must wait
+   * for a first ring, because it could otherwise leave the client's data centre.
+   */
+  prepareFor(level: string): boolean {
+    const { dc, rack = '', routesByToken, endpoints } = this.#parts;
+    const mustKnow = level === '' ? dc !== undefined || rack !== '' : isLocal(level);
+    if (routesByToken || mustKnow || (level === '' && endpoints > 1)) this.keepFresh();
+    return mustKnow && this.#map === undefined;
+  }
+
   /** Refreshes the ring if it is stale or missing. */
   keepFresh(): void {
     this.#refresh(FRESH_MS);
@@ -126,7 +154,7 @@ export class RingCopy {
     if (this.#map?.isOf(best) === true) return;
     // Operations use the old map meanwhile. Concurrent refreshes share the work on an equal ring.
     const map = (this.#latest = new TokenMap(best, this.#latest));
-    await inForeground(this.#parts.clock, map.place());
+    if (this.#parts.routesByToken) await inForeground(this.#parts.clock, map.place());
     // A later refresh may have finished first.
     if (this.#isOlder(best) || this.#map === this.#latest) return;
     this.#map = map;

@@ -13,7 +13,7 @@ import { onAbort } from '../../stdx/on-abort.js';
 import type { ReadCache } from '../hot/read-cache.js';
 import type { RetryLoop } from '../operations/retry-loop.js';
 import type { ClientOptions, ReadOptions } from '../options.js';
-import { allRoutes, isLocal, rackPageRoute, type RouteSources } from '../policies/route-policy.js';
+import { allRoutes, ANYWHERE, rackPageRoute, type RouteSources } from '../policies/route-policy.js';
 import { activeTracer, traced, type ClientConnection } from '../transport.js';
 import { addKeyTexts, type KeyVersions } from '../versions.js';
 import type { ClusterPin } from './cluster-pin.js';
@@ -143,7 +143,7 @@ const fetchTraced: typeof fetchWithFailover = (source, call, options) => {
 
 async function fetchWithFailover<P extends { readonly clusterId: string }>(
   source: PageSource,
-  { request, send, preferred }: PageCall<P>,
+  { operation, request, send, preferred }: PageCall<P>,
   { signal, timeoutMs }: ReadOptions,
 ): Promise<{ readonly page: P; readonly node: ClientConnection }> {
   const { clock, random } = source.options;
@@ -162,7 +162,10 @@ async function fetchWithFailover<P extends { readonly clusterId: string }>(
   };
   const policy = { movesOn, isOver: () => leftMs() <= 0, exhausted: () => undefined };
   for (;;) {
-    const ranked = await cancellable(() => routesFor(source, request, leftMs()), signal);
+    const ranked = await cancellable(
+      () => routesFor(source, { operation, request }, leftMs()),
+      signal,
+    );
     const routes = ranked.toSorted((a, b) => Number(b === preferred) - Number(a === preferred));
     // Leave time for another node, if there is one.
     const shareMs = Math.min(routes.length > 1 ? totalMs / 2 : totalMs, LONGEST_ATTEMPT_MS);
@@ -206,13 +209,16 @@ function mayPass({ row, code }: KvError): boolean {
 }
 
 async function routesFor(
-  { options, sources, rack, ring, ranking, pin }: PageSource,
-  { tag, namespace, level, follow = false }: PageCall<unknown>['request'],
+  { sources, rack, ring, ranking, pin }: PageSource,
+  { operation, request }: Pick<PageCall<unknown>, 'operation' | 'request'>,
   leftMs: number,
 ): Promise<readonly ClientConnection[]> {
+  const { tag, namespace, follow = false } = request;
+  // A feed promises the same on every node.
+  const { level } = operation === 'scan' ? request : ANYWHERE;
   if (!pin.isSettled) await pin.choose(leftMs);
-  if (follow || isLocal(level) || options.routing !== 'any') ring.keepFresh();
-  if (isLocal(level) && ring.map === undefined) await ring.known(leftMs);
+  if (follow) ring.keepFresh();
+  if (ring.prepareFor(level)) await ring.known(leftMs);
   const place = { key: tag, namespace, level };
   if (rack?.isStarted === false) await rack.start(place);
   // A follower may outlive its endpoints, so it falls back on the other members.

@@ -20,7 +20,12 @@ import { HotWrites } from '../hot/hot-writes.js';
 import { ReadCache, type CacheStats } from '../hot/read-cache.js';
 import { requestRefusal } from '../input/requests.js';
 import { reportWarning, type ClientOptions, type ReadOptions } from '../options.js';
-import { allRoutes, connectedRoute, isLocal, type RouteSources } from '../policies/route-policy.js';
+import {
+  allRoutes,
+  ANYWHERE,
+  connectedRoute,
+  type RouteSources,
+} from '../policies/route-policy.js';
 import { activeTracer, traced, type ClientConnection } from '../transport.js';
 import { addResultTexts } from '../versions.js';
 import { LimitGates } from './limit-gates.js';
@@ -35,8 +40,6 @@ export interface ClientStats extends OperationStats, CacheStats, DirectStats, Ra
   /** Reads of hot keys that shared the request of another read. */
   readonly sharedReads: number;
 }
-
-const ANYWHERE = { key: new Uint8Array(0), namespace: '', level: '' };
 
 /** A class, for the same reason as its request: see `key-requests.ts`. */
 class Call implements OperationCall {
@@ -130,13 +133,12 @@ export class Dispatcher {
     try {
       const refusal = requestRefusal(request, this.#options.clock);
       if (refusal !== undefined) throw refusal;
-      const { clock, routing } = this.#options;
+      const { clock } = this.#options;
       let timeoutMs = options.timeoutMs ?? this.timeoutMs;
       const start = this.#operations++;
-      const local = isLocal(request.level);
-      if (local || routing !== 'any') this.ring.keepFresh();
+      const needsRing = this.ring.prepareFor(request.level);
       if (!this.pin.isSettled) timeoutMs = await this.pin.choose(timeoutMs, options);
-      if (local && this.ring.map === undefined) {
+      if (needsRing) {
         const beganMs = clock.monotonicMs();
         await this.ring.known(timeoutMs);
         timeoutMs -= clock.monotonicMs() - beganMs;
@@ -235,11 +237,13 @@ export class Dispatcher {
   }
 
   #ringCopy(retryLoop: RetryLoop): RingCopy {
-    const { clock, dc, rack, endpoints } = this.#options;
+    const { clock, dc, rack, routing, endpoints } = this.#options;
     return new RingCopy({
       clock,
       dc,
       rack,
+      routesByToken: routing !== 'any',
+      endpoints: endpoints.length,
       retryLoop,
       fetch: () => this.#fetchRing(),
       connections: () => allRoutes(ANYWHERE, this.context.sources),
@@ -293,6 +297,7 @@ export class Dispatcher {
       },
       rack,
       isNear: (connection) => ring.isNear(connection),
+      staysLocal: (place) => ring.staysLocal(place),
     };
   }
 

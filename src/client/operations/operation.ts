@@ -21,13 +21,7 @@ import { mergeErrors } from '../cluster/merge-errors.js';
 import { DirectAttempt, type DirectOwner } from '../direct/direct-attempt.js';
 import { withFallback } from '../direct/direct-part.js';
 import { furtherHedgeRoute, isWorthHedging, mayHedge } from '../policies/hedge-policy.js';
-import {
-  allRoutes,
-  firstRoute,
-  hedgeRoute,
-  isLocal,
-  retryRoute,
-} from '../policies/route-policy.js';
+import { allRoutes, firstRoute, hedgeRoute, retryRoute } from '../policies/route-policy.js';
 import { QueueFull, showsStarvation, type ClientConnection } from '../transport.js';
 import type { LimitGate } from './limit-gates.js';
 import { clientClosed } from './open-calls.js';
@@ -566,9 +560,10 @@ class Operation implements Sendable, AttemptOwner, DirectOwner {
    * Explains why a `local-` operation did not try other data centres, whose nodes may be reachable.
    */
   #explained(error: KvError): KvError {
-    const { level } = this.#call.request;
-    const { dc } = this.#context.sources;
-    if (error.code !== 'KV_UNREACHABLE' || !isLocal(level) || dc === undefined) return error;
+    const { request } = this.#call;
+    const { dc, staysLocal } = this.#context.sources;
+    if (error.code !== 'KV_UNREACHABLE' || !staysLocal(request) || dc === undefined) return error;
+    const level = request.level || "the namespace's default level";
     const message = `${error.message}; ${level} only uses nodes in data centre ${dc}`;
     return new KvError(error.code, message, { hints: error.hints, cause: error });
   }

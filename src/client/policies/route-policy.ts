@@ -20,6 +20,9 @@ export interface RoutedKey {
   readonly kind?: ClientRequest['kind'];
 }
 
+/** For a call that any node may serve. */
+export const ANYWHERE: RoutedKey = { key: new Uint8Array(0), namespace: '', level: 'any' };
+
 /** What a route needs to know of the client's rack. */
 interface RackNodes {
   /** Its live nodes. */
@@ -39,6 +42,8 @@ export interface RouteSources {
   readonly rack?: RackNodes | undefined;
   /** Whether a connection leads to that data centre. */
   readonly isNear: (connection: ClientConnection) => boolean;
+  /** Whether only that data centre may coordinate: see `RingCopy.staysLocal`. */
+  readonly staysLocal: (place: RoutedKey) => boolean;
 }
 
 /**
@@ -55,8 +60,7 @@ export function isLocal(level: string): boolean {
  * - a live replica in the client's rack, if it has one,
  * - then a live replica in the client's data centre,
  * - then any live node there,
- * - then one there that has only just stalled, because other data centres are slower still, and
- *   would count other replicas for a namespace's `local-` level,
+ * - then one there that has only just stalled, because other data centres are slower still,
  * - then a configured endpoint, which may lead to a node whose advertised address is unreachable.
  *
  * `start` rotates the choice to spread load. An operation waits for a connection only if there is
@@ -85,15 +89,16 @@ const COMPARING_PERIOD = 61;
  * leaves some of its turns, but only to a warm one.
  */
 function rackRoute(
-  { key, namespace, level, kind }: RoutedKey,
+  place: RoutedKey,
   sources: RouteSources,
   start: number,
 ): ClientConnection | undefined {
+  const { key, namespace, kind } = place;
   const { map, rack, routers, connections, dc } = sources;
   if (rack === undefined || map === undefined || routers !== undefined) return undefined;
   if ((start + 1) % COMPARING_PERIOD === 0) return undefined;
   if (map.serialHomes.has(namespace)) {
-    const home = isLocal(level) ? undefined : map.serialHomes.get(namespace);
+    const home = sources.staysLocal(place) ? undefined : map.serialHomes.get(namespace);
     const isRead = kind === 'get' || kind === 'exists' || kind === 'snapshot';
     if (!isRead || (home ?? dc) !== dc) return undefined;
   }
@@ -190,19 +195,18 @@ export function retryRoute(
 
 /**
  * Returns the replicas that may coordinate, the near ones first. The quorum may be in another data
- * centre, which only the client reaches. But a remote coordinator would count a local level wrongly,
- * and nodes before 0.9.0 do not say whether a namespace's default is one.
+ * centre, which only the client reaches.
  */
 function replicaRoutes(
-  { key, namespace, level }: RoutedKey,
-  { map, routers, connections, isNear }: RouteSources,
+  place: RoutedKey,
+  { map, routers, connections, isNear, staysLocal }: RouteSources,
 ): readonly ClientConnection[] {
   if (map === undefined || routers !== undefined) return [];
-  const all = map.replicasOf(key, namespace).map(({ endpoint }) => connections.to(endpoint));
+  const all = map
+    .replicasOf(place.key, place.namespace)
+    .map(({ endpoint }) => connections.to(endpoint));
   const near = all.filter(isNear);
-  const used = level === '' ? map.defaultLevelOf(namespace) : level;
-  const mayBeLocal = used === undefined ? !map.serialHomes.has(namespace) : isLocal(used);
-  return mayBeLocal ? near : [...near, ...all.filter((one) => !isNear(one))];
+  return staysLocal(place) ? near : [...near, ...all.filter((one) => !isNear(one))];
 }
 
 /** Picks a node for a hot key: the same for one `turn`, while it responds. A router picks its own. */
@@ -298,11 +302,12 @@ function anyRouter(place: RoutedKey, sources: RouteSources): ClientConnection | 
  * ballots. A node that loses a ballot forwards to the same replica.
  */
 function serialRoute(
-  { key, namespace, level }: RoutedKey,
-  { connections, dc }: RouteSources,
+  place: RoutedKey,
+  { connections, dc, staysLocal }: RouteSources,
   map: TokenMap,
 ): ClientConnection | undefined {
-  const home = isLocal(level) ? undefined : map.serialHomes.get(namespace);
+  const { key, namespace } = place;
+  const home = staysLocal(place) ? undefined : map.serialHomes.get(namespace);
   const replicas = map.replicasOf(key, namespace);
   const near = { connections, dc: home ?? dc };
   return gatheringRoute(replicas, near) ?? nodeInTurn(replicas, near, 0);
@@ -315,7 +320,7 @@ function serialRoute(
  */
 export function allRoutes(place: RoutedKey, sources: RouteSources): readonly ClientConnection[] {
   const routes = routesAnywhere(place, sources);
-  return isLocal(place.level) ? routes.filter(sources.isNear) : routes;
+  return sources.staysLocal(place) ? routes.filter(sources.isNear) : routes;
 }
 
 function routesAnywhere(
@@ -363,13 +368,13 @@ function nodeInTurn(
 
 /** Picks the next connected and responsive configured endpoint in round-robin order. */
 function givenInTurn(
-  { level }: RoutedKey,
-  { connections, endpoints, isNear }: RouteSources,
+  place: RoutedKey,
+  { connections, endpoints, isNear, staysLocal }: RouteSources,
   start: number,
 ): ClientConnection | undefined {
   const ready = endpoints
     .map((endpoint) => connections.to(endpoint))
-    .filter((given) => connections.isReady(given) && (!isLocal(level) || isNear(given)));
+    .filter((given) => connections.isReady(given) && (!staysLocal(place) || isNear(given)));
   const prompt = ready.filter((given) => connections.isPrompt(given));
   return prompt[start % Math.max(1, prompt.length)] ?? leastStalled(ready, { connections });
 }

@@ -1,7 +1,7 @@
 import { failOver } from '../../client/cluster/fail-over.js';
 import { mergeErrors } from '../../client/cluster/merge-errors.js';
 import type { Dispatcher } from '../../client/operations/dispatcher.js';
-import { allRoutes } from '../../client/policies/route-policy.js';
+import { allRoutes, ANYWHERE } from '../../client/policies/route-policy.js';
 import type { ClientConnection } from '../../client/transport.js';
 import type { KvError } from '../../core/errors.js';
 import type { LoginCalls } from '../../core/security/login-calls.js';
@@ -12,7 +12,6 @@ import { murmur3_x86_32 } from '../../stdx/murmur3.js';
 import { routerRefusal } from './router-refusal.js';
 
 const ATTEMPTS = 3;
-const ANYWHERE = { key: new Uint8Array(0), namespace: '', level: '' };
 
 /** A node's refusal of the router itself, as opposed to a node that did not reply. */
 export interface NodesFailed {

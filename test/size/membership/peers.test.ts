@@ -97,7 +97,7 @@ describe('a new client of 1,200 nodes', () => {
     const connections = new Connections({ connect }, clock, () => undefined);
     const sources = { endpoints: [], map: new TokenMap(view), connections, dc: 'dc1' };
     const place = { key: utf8Encode('k'), namespace: 'default', level: 'quorum' };
-    firstRoute(place, { ...sources, isNear: () => true }, 0);
+    firstRoute(place, { ...sources, isNear: () => true, staysLocal: () => false }, 0);
     expect(dials).toBe(3 + LIMITS.clientDials);
   });
 });

@@ -50,6 +50,8 @@ it('a client keeps a newer ring that overtakes the one that it is still building
   const clock = { ...STILL_CLOCK, monotonicMs: () => (2 - views.length) * 60_000 };
   const taken: number[] = [];
   const copy = new RingCopy({
+    routesByToken: true,
+    endpoints: 1,
     clock,
     fetch: () => Promise.resolve({ by: { endpoint: {} }, view: views.shift() }),
     taken: ({ epoch }: { epoch: number }) => taken.push(epoch),

@@ -144,6 +144,62 @@ describe('a client of a cluster with two data centres', () => {
   });
 });
 
+describe('a namespace whose default level is local', () => {
+  const STALE = {
+    kind: 'read',
+    found: false,
+    value: undefined,
+    version: undefined,
+    expiresAtMs: undefined,
+    coordinator: '',
+    tookMs: 1,
+    trace: undefined,
+  } as const;
+  const namespaces = [
+    { name: 'local', copies: { east: 3, west: 3 }, defaultLevel: 'local-quorum' },
+    { name: 'global', copies: { east: 3, west: 3 }, defaultLevel: 'quorum' },
+  ];
+
+  function clientWith(down: readonly string[], options: ScriptedOptions): ScriptedNodes {
+    const isDown = (name: string): boolean => down.includes(name);
+    return clientOf(
+      (sent) => (isDown(sent.node) ? new KvError('KV_UNREACHABLE', sent.node) : STALE),
+      {
+        describe: (name) => (isDown(name) ? undefined : { ...viewOf(name), namespaces }),
+        state: (name) => (isDown(name) ? 'broken' : 'ready'),
+        ...options,
+      },
+    );
+  }
+
+  describe.each(['token', 'any'] as const)('with routing %s', (routing) => {
+    it.each(['local', 'created later'])(
+      'is not read in another data centre: %s',
+      async (namespace) => {
+        const down: string[] = [];
+        const nodes = clientWith(down, { routing });
+        await nodes.end(nodes.client.get('k', { namespace }));
+        await nodes.scheduler.advance(100);
+        down.push(...EAST);
+        expect(await nodes.end(nodes.client.get('k', { namespace }))).toMatchObject({
+          code: 'KV_UNREACHABLE',
+          message: expect.stringContaining('only uses nodes in data centre east') as string,
+        });
+        expect(nodes.requests.filter((sent) => WEST.includes(sent.node))).toEqual([]);
+        for (const options of [{ namespace: 'global' }, { namespace, level: 'one' }])
+          expect(await nodes.end(nodes.client.get('k', options))).toMatchObject({ found: false });
+      },
+    );
+
+    it('is not read there by a client that starts while its own is down', async () => {
+      const nodes = clientWith(EAST, { routing, dc: 'east' });
+      const read = await nodes.end(nodes.client.get('k', { namespace: 'local' }));
+      expect(read).toMatchObject({ code: 'KV_UNREACHABLE' });
+      expect(nodes.requests.filter((sent) => WEST.includes(sent.node))).toEqual([]);
+    });
+  });
+});
+
 describe('a client of a cluster in one data centre', () => {
   it('can use unadvertised endpoints, even at a local level', async () => {
     const endpoints = [{ host: 'forwarded', port: 1 }];
@@ -218,7 +274,6 @@ describe('a client with a rack', () => {
 it.each([
   ['quorum', true],
   ['local-quorum', false],
-  [undefined, false],
 ])(
   'a call that waits for replicas at the default level %s goes abroad: %s',
   async (level, goes) => {
