@@ -78,6 +78,8 @@ interface DataCalls {
    * forward.
    */
   through?(node: string): ConnectionCalls;
+  /** Makes nodes of other clusters refuse the calls, with KV_UNREACHABLE. @internal */
+  expectCluster?(clusterId: () => string | undefined): void;
   /** For a router. Absent if the transport has no logins. */
   readonly logins?: LoginCalls;
   /** Fetches one page of a scan. Absent if the transport cannot scan. */

@@ -36,10 +36,7 @@ export const CHANNEL_OPTIONS: ChannelOptions = {
   'grpc.max_reconnect_backoff_ms': 1_000,
 };
 
-/**
- * The response header with the node's cluster id, sent before any operation. First-release nodes
- * omit it.
- */
+/** In a session's response, the node's cluster id. In any request, the cluster that it is meant for. */
 export const CLUSTER_HEADER = 'kv-cluster-id';
 
 /** The response header that lists a node's namespace modes. Nodes that know only lww omit it. */

@@ -95,7 +95,9 @@ export function mutationError(target: Address, status: StatusObject, reached: bo
 function serverError(trailer: Buffer, address: string): KvError {
   try {
     const error = decodeError(trailer);
-    return error.reason === 'tls-required' ? tlsRequiredAt(address) : error;
+    const { code, message, reason } = error;
+    if (reason === 'other-node') return new KvError(code, `${address}: ${message}`, { reason });
+    return reason === 'tls-required' ? tlsRequiredAt(address) : error;
   } catch (cause) {
     return new KvError('KV_INTERNAL', 'the node sent a malformed error response', {
       cause,

@@ -16,7 +16,7 @@ import { NoResponse } from '../core/no-response.js';
 import type { Clock, Timer } from '../env/clock.js';
 import { formatAddress, type Address } from '../stdx/address.js';
 import { NOTICE_HEADER, setClaim, type RoutedMethod } from './caller-header.js';
-import { CHANNEL_OPTIONS } from './channel-options.js';
+import { CHANNEL_OPTIONS, CLUSTER_HEADER } from './channel-options.js';
 import {
   ConnectionDropped,
   connectionError,
@@ -65,6 +65,8 @@ export class Connection {
   readonly target: Target;
   /** Dial timeout. */
   readonly dialMs: number;
+  /** Returns the cluster that calls are meant for, once it is known. Any other refuses them. */
+  expectedCluster: (() => string | undefined) | undefined;
   readonly #clock: Clock;
   readonly #isDialLimitChosen: boolean;
   readonly #redialMs: number;
@@ -309,6 +311,8 @@ export class Connection {
   #headers(): Metadata {
     const headers = new Metadata();
     if (this.#login !== undefined) headers.set('authorization', this.#login);
+    const clusterId = this.expectedCluster?.();
+    if (clusterId !== undefined) headers.set(CLUSTER_HEADER, clusterId);
     return headers;
   }
 

@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { expected, KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { clustersText, type EndpointCluster } from '../../core/views/describe-views.js';
 import { formatAddress } from '../../stdx/address.js';
@@ -66,6 +66,11 @@ export class ClusterPin {
   /** The configured endpoints. Those that did not reply, or belong to another cluster, come last. */
   get endpoints(): readonly Endpoint[] {
     return this.#endpoints;
+  }
+
+  /** Undefined until a node has named its cluster. */
+  get clusterId(): string | undefined {
+    return this.#clusterId;
   }
 
   /** Whether an operation may skip `choose`. */
@@ -151,6 +156,18 @@ export class ClusterPin {
   async verify(connection: ClientConnection, timeoutMs: number): Promise<void> {
     if (this.#clusterId === undefined) return;
     await this.admitReply(connection.endpoint, await connection.describe(timeoutMs));
+  }
+
+  /** Returns an error if a node that has refused a call describes another cluster than the client's. */
+  async explainRefusal(
+    connection: ClientConnection,
+    timeoutMs: number,
+  ): Promise<KvError | undefined> {
+    if (this.#clusterId === undefined) return undefined;
+    const view = await describe(connection, Math.min(timeoutMs, LIMITS.silentNodeProbeMs));
+    if (view === undefined) return undefined;
+    const reply = await this.admitReply(connection.endpoint, view).catch(expected);
+    return reply instanceof KvError ? reply : undefined;
   }
 
   /**

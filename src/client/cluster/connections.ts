@@ -5,11 +5,17 @@ import { clientClosed } from '../operations/open-calls.js';
 import type { AdmitsCluster, ClientConnection, ClientTransport, Endpoint } from '../transport.js';
 import { NodeHealth } from './node-health.js';
 
+/** The parts of a `ClusterPin` that keep connections to its cluster. */
+interface Pin {
+  readonly clusterId: string | undefined;
+  admit(address: string, clusterId: string): ReturnType<AdmitsCluster>;
+}
+
 /** Holds one connection per endpoint, from first use until the client closes. */
 export class Connections {
   readonly #transport: ClientTransport;
   readonly #clock: Clock;
-  readonly #admits: (address: string, clusterId: string) => ReturnType<AdmitsCluster>;
+  readonly #pin: Pin;
   readonly #byAddress = new Map<string, ClientConnection>();
   /**
    * Endpoint objects live as long as their token map, so most lookups avoid formatting an address.
@@ -22,13 +28,8 @@ export class Connections {
   readonly #closing = new AbortController();
   #closed = false;
 
-  /** `admits` returns an error if operations must not go to a node of the given cluster. */
-  constructor(
-    transport: ClientTransport,
-    clock: Clock,
-    admits: (address: string, clusterId: string) => ReturnType<AdmitsCluster>,
-  ) {
-    this.#admits = admits;
+  constructor(transport: ClientTransport, clock: Clock, pin: Pin) {
+    this.#pin = pin;
     this.#transport = transport;
     this.#clock = clock;
   }
@@ -134,8 +135,10 @@ export class Connections {
 
   #open(endpoint: Endpoint): ClientConnection {
     const address = formatAddress(endpoint);
-    const admits: AdmitsCluster = (clusterId) => this.#admits(address, clusterId);
-    return this.#transport.connect(endpoint, admits, this.#closing.signal);
+    const admits: AdmitsCluster = (clusterId) => this.#pin.admit(address, clusterId);
+    const connection = this.#transport.connect(endpoint, admits, this.#closing.signal);
+    connection.expectCluster?.(() => this.#pin.clusterId);
+    return connection;
   }
 
   /**

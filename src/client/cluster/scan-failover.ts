@@ -257,8 +257,11 @@ async function attempt<P extends { readonly clusterId: string }>(
     return page;
   } catch (error) {
     if (!(error instanceof KvError)) throw error;
-    ranking.failed(node, error);
-    return error;
+    // Unlike a page, an error does not name the cluster that it came from.
+    const isRefusal = !error.row.retryable || error.reason === 'other-node';
+    const failure = (isRefusal ? await pin.explainRefusal(node, ms) : undefined) ?? error;
+    ranking.failed(node, failure);
+    return failure;
   }
 }
 

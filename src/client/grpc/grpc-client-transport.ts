@@ -248,6 +248,10 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
     );
   }
 
+  expectCluster(clusterId: () => string | undefined): void {
+    this.#connection.expectedCluster = clusterId;
+  }
+
   callerFor(caller: RoutedCaller | undefined): AdminCaller {
     return actingCaller(this.#connection, caller, this.#env.clock);
   }

@@ -95,9 +95,7 @@ export class Dispatcher {
       connect: (endpoint) => this.#connections.to(endpoint),
       known: () => (this.calls.isClosed ? [] : allRoutes(ANYWHERE, this.context.sources)),
     });
-    this.#connections = new Connections(options.transport, options.clock, (address, clusterId) =>
-      this.pin.admit(address, clusterId),
-    );
+    this.#connections = new Connections(options.transport, options.clock, this.pin);
     this.ranking = new NodeRanking(options.clock, this.#connections);
     this.nodes = new NodeCalls({
       retryLoop,

@@ -15,6 +15,7 @@ import { KvService } from '../../generated/kv/v1/kv.js';
 import { staleInput } from '../../measures/pause-watch.js';
 import { VIEW, type Rule } from '../../rpc/access-rule.js';
 import { claimIn, NOTICE_HEADER } from '../../rpc/caller-header.js';
+import { CLUSTER_HEADER } from '../../rpc/channel-options.js';
 import { assert } from '../../stdx/assert.js';
 import { AdmittedCalls, type AdmittedConnection } from '../login/admitted-calls.js';
 import type { CallerSource } from '../login/authenticator.js';
@@ -34,12 +35,17 @@ interface GateParts {
   readonly clock: Clock;
   readonly metrics: Metrics;
   readonly metadata: MetadataSource;
+  /** Empty until the server belongs to a cluster. */
+  readonly clusterId: () => string;
   readonly notStarted?: (() => KvError | undefined) | undefined;
   readonly isRouter?: boolean;
   readonly maxClients?: number | undefined;
   readonly authenticator: CallerSource;
   readonly observer: CallObserver | undefined;
 }
+
+/** Their responses name the cluster, so that a client can follow one that was created again. */
+const NAMING_METHODS = new Set(['Describe', 'Session', 'Status', 'Watch']);
 
 /** What the four kinds of gRPC call have in common. */
 interface AnyCall extends Call, EventEmitter {
@@ -199,6 +205,7 @@ export class AccessGate {
 
   #decide(arrival: Arrival, connection: Inbound, sender: Caller): void {
     try {
+      if (!NAMING_METHODS.has(arrival.method)) this.#checkCluster(arrival.call);
       const claim = claimIn(arrival.call.metadata);
       const caller = claim === undefined ? sender : this.routedBy(sender).callerOf(claim);
       const { call, rule, method, pausedMs } = arrival;
@@ -207,6 +214,7 @@ export class AccessGate {
       const requested = requestedBy(caller, arrival);
       const refusal = authorizeNeed(caller, requested.need);
       if (refusal !== undefined) {
+        this.#checkCluster(call);
         this.refused(caller, requested, refusal);
         fail(arrival, refusal);
         return;
@@ -224,6 +232,16 @@ export class AccessGate {
     } catch (error) {
       fail(arrival, asKvError(error));
     }
+  }
+
+  /** This server may have the address of another cluster's dead node. @throws KvError */
+  #checkCluster({ metadata }: AnyCall): void {
+    const [wanted] = metadata.get(CLUSTER_HEADER);
+    if (wanted === undefined) return;
+    const own = this.#parts.clusterId();
+    if (own === '' || own === wanted) return;
+    const message = 'the server belongs to another cluster';
+    throw new KvError('KV_UNREACHABLE', message, { reason: 'other-node' });
   }
 
   #stream(arrival: Arrival, requested: RequestedCall, admitted: AdmittedConnection): void {

@@ -196,7 +196,7 @@ describe('the access rules', () => {
     const env = { ...realEnv(), metadata: () => undefined, observer: undefined };
     const listener = new GrpcListener('client', env);
     const authenticator = new Authenticator({ ...env, passwords: new Passwords(env) });
-    new AccessGate({ ...env, listener, authenticator });
+    new AccessGate({ ...env, listener, clusterId: () => '', authenticator });
     const unlisted = { ...AdminService.status, path: '/kv.v1.Admin/Unlisted' };
     expect(() => listener.server.addService({ unlisted }, {})).toThrow('needs an access rule');
     listener.close();

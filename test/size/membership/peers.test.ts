@@ -94,7 +94,10 @@ describe('a new client of 1,200 nodes', () => {
     const idle = { state: () => 'idle', connect: () => (dials += 1) };
     const connect = (): ClientConnection => ({ ...idle }) as unknown as ClientConnection;
     const clock = new SimProcess('c1', new Scheduler(eachTurn));
-    const connections = new Connections({ connect }, clock, () => undefined);
+    const connections = new Connections({ connect }, clock, {
+      admit: () => undefined,
+      clusterId: undefined,
+    });
     const sources = { endpoints: [], map: new TokenMap(view), connections, dc: 'dc1' };
     const place = { key: utf8Encode('k'), namespace: 'default', level: 'quorum' };
     firstRoute(place, { ...sources, isNear: () => true, staysLocal: () => false }, 0);

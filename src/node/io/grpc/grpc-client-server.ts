@@ -68,7 +68,14 @@ export class GrpcClientServer {
     } = env;
     const passwords = new Passwords(env);
     const authenticator = new Authenticator({ clock, metadata, passwords });
-    const gate = new AccessGate({ ...env, listener, metadata, authenticator, observer });
+    const gate = new AccessGate({
+      ...env,
+      listener,
+      clusterId: facade.clusterId,
+      metadata,
+      authenticator,
+      observer,
+    });
     const identify: ClientServiceEnv['identify'] = (call) => gate.callerOf(call);
     const services: ClientServiceEnv = { listener, clock, meter, facade, gate, observer, identify };
     this.#gate = gate;

@@ -57,6 +57,7 @@ export class RouterServer {
       clock,
       metrics,
       metadata: () => undefined,
+      clusterId: () => router.clusterId,
       isRouter: true,
       maxClients: ROUTER_LIMITS.sessions,
       authenticator: security.authenticator,

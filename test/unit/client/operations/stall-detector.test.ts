@@ -15,7 +15,10 @@ const GET = {
 /** Stalls a node with 5,000 attempts, and returns how many were offered a hedge at each moment. */
 async function offers({ isDeclined }: { readonly isDeclined: boolean }): Promise<number[]> {
   const { process, scheduler, transport } = new ScriptedNodes(() => undefined);
-  const connections = new Connections(transport, process, () => undefined);
+  const connections = new Connections(transport, process, {
+    admit: () => undefined,
+    clusterId: undefined,
+  });
   const detector = new StallDetector(process, connections);
   const counts = new Map<number, number>();
   const onStall = (): boolean => {
@@ -42,7 +45,10 @@ describe('the attempts on a stalled node', () => {
 
 it('a node that has answered a probe does not stall again for the same attempt', async () => {
   const { process, scheduler, transport } = new ScriptedNodes(() => undefined);
-  const connections = new Connections(transport, process, () => undefined);
+  const connections = new Connections(transport, process, {
+    admit: () => undefined,
+    clusterId: undefined,
+  });
   const detector = new StallDetector(process, connections);
   const sendTo = (host: string) =>
     detector.watch(connections.to({ host, port: 1 }), GET, { onStall: () => false }).health;
