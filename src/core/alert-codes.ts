@@ -102,8 +102,8 @@ export const ALERTS = {
   },
   KV_FEWER_COPIES: {
     means: 'A data centre has fewer nodes than its replication factor.',
-    next: 'Add nodes with --join; until then every node in that data centre stores every key.',
-    degrades: 'never',
+    next: 'Start more nodes with --join, and they are admitted by themselves; if they keep waiting, see what blocks their plan.',
+    degrades: 'if-bad',
   },
   KV_RECOVERING: {
     means:
@@ -362,13 +362,8 @@ export const ALERTS = {
   },
   KV_UNDECIDED: {
     means:
-      'Without a decision, a plan adds a data centre with or without a namespace, or makes one need the link.',
+      'A plan needs a decision, because it adds a data centre or makes a namespace need the link.',
     next: 'To choose, add --decide, --keep or --accept-link to the command.',
-    degrades: 'never',
-  },
-  KV_UNNAMED_DC: {
-    means: 'One replica count also applies to a data centre that had no replicas.',
-    next: 'Name the data centres, as in --replication dc1=3.',
     degrades: 'never',
   },
   KV_ONE_DATA_CENTRE: {

@@ -60,7 +60,11 @@ function serve(life: Life): Promise<Figures> {
 async function giveHalf(life: Life): Promise<Figures> {
   const { cluster, client } = life;
   const topology = () => client.askAny((node, ms) => node.topology(ms));
-  if (cluster.pids.length === 1) await cluster.add('n2');
+  if (cluster.pids.length === 1) {
+    // While a namespace lacks replicas, the node would join before the preview.
+    await cluster.kv('namespace', 'alter', 'default', '--replication', '1', '--yes');
+    await cluster.add('n2');
+  }
   const { preview, staged } = await topology();
   const source = cluster.pids.slice(0, 1);
   const readBefore = diskReadBytes(source);

@@ -1,6 +1,7 @@
 import { memoize } from '../../stdx/memoize.js';
 import type { ClusterSettings } from '../settings.js';
 import type { Member, Namespace } from './cluster-metadata.js';
+import { userNamespaces } from './restart-lease.js';
 
 /** Returns the members that own ranges, which excludes joining and removed nodes. */
 export function ringMembers<M extends Pick<Member, 'state'>>(state: {
@@ -82,13 +83,14 @@ export function copiesByCentre(
   return dcs.map((dc) => ({ dc, wanted: wantedIn(state, namespace, dc), kept: countIn(kept, dc) }));
 }
 
-/** Returns the data centres that have fewer nodes than a namespace wants replicas there. */
+/** Returns the data centres whose nodes are too few for the replicas that a namespace wants there. */
 export function shortCentres(
-  state: ReplicatedState,
-  namespaces: readonly Pick<Namespace, 'replication'>[],
+  state: ReplicatedState & { readonly namespaces: readonly Namespace[] },
 ): ReadonlySet<string> {
-  const centres = namespaces.flatMap((namespace) => copiesByCentre(state, namespace));
-  return new Set(centres.filter(({ wanted, kept }) => kept < wanted).map(({ dc }) => dc));
+  const centres = userNamespaces(state.namespaces).flatMap((one) => copiesByCentre(state, one));
+  return new Set(
+    centres.filter(({ wanted, kept }) => kept > 0 && kept < wanted).map(({ dc }) => dc),
+  );
 }
 
 /** Whether no operator has chosen the data centres of a namespace. */

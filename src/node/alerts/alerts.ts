@@ -248,8 +248,8 @@ function releaseOf(
 }
 
 /**
- * Alerts on data centres with fewer nodes than their replication factor. Nodes that are only staged
- * to join do not count.
+ * Alerts on data centres with fewer nodes than their replication factor. That is a fault while nodes
+ * wait to join there, because the operator then expects their replicas.
  */
 function copiesAlerts(metadata: ClusterMetadata): AlertView[] {
   const namespace = namespaceNamed(metadata.namespaces, DEFAULT_NAMESPACE.name);
@@ -259,6 +259,13 @@ function copiesAlerts(metadata: ClusterMetadata): AlertView[] {
     .map(({ dc, wanted, kept }) => {
       const [where, there] = centres.length > 1 ? [` in ${dc}`, ' there'] : ['', ''];
       const message = `only ${countOf(kept, 'node')}${where}: each key has ${kept} of ${wanted} replicas${there}`;
+      const joining = metadata.members.filter((one) => one.dc === dc && one.state === 'joining');
+      if (joining.length > 0)
+        return alert('bad', 'KV_FEWER_COPIES', {
+          node: undefined,
+          message: `${message}, until a plan has added ${namesText(joining.map(({ name }) => name))}`,
+          hints: ['kv cluster plan'],
+        });
       const hints = metadata.opened ? [] : ['kv help node start'];
       return alert('warn', 'KV_FEWER_COPIES', { node: undefined, message, hints });
     });

@@ -53,6 +53,8 @@ it('lists a dropped namespace once, by its name', async () => {
 
 it('warns when a node joins a cluster of one host', async () => {
   const flags = ['--join', address, ...HOST];
+  // With fewer nodes than replicas, the node would not wait.
+  await kv('namespace alter default --replication 2 --yes');
   const waiting = stage.kv([
     'node',
     'start',

@@ -63,7 +63,7 @@ it('a standby is ready only once its name is free, and keeps its old data when i
   const removed = spawnNode(stage, 'n2', flags);
   await expect.poll(state, POLL).toBe('ready\n');
   await install('n2');
-  await removed.line(/n2 is waiting to join/);
+  await removed.line(/the plan to add n2 has started/);
   expect(readdirSync(join(stage.dir, `n2.removed-${first.ready.nodeId}`))).toContain(
     'identity.json',
   );

@@ -237,8 +237,10 @@ async function purge(node: FullNode): Promise<boolean> {
   return namespaces.every(({ tombstones }) => tombstones === 0);
 }
 
-async function startSecondNode({ stage, node }: FullNode): Promise<void> {
-  await startNode(stage, 'n2', ['--join', node.ready.listen]);
+async function startSecondNode(full: FullNode): Promise<void> {
+  // While a namespace lacks replicas, the node would not wait.
+  await full.kv('namespace alter default --replication 1 --yes');
+  await startNode(full.stage, 'n2', ['--join', full.node.ready.listen]);
 }
 
 async function replicate(node: FullNode, replicas: number): Promise<void> {

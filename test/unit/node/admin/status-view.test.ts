@@ -92,7 +92,9 @@ describe('missing replicas', () => {
       { kind: 'open' },
       { kind: 'stage-join', member: nodeOf(3), tokens: [409_600], replaces: undefined },
     );
-    expect(fewer(statusOf(views))).toEqual(['only 2 nodes: each key has 2 of 3 replicas']);
+    expect(fewer(statusOf(views))).toEqual([
+      'only 2 nodes: each key has 2 of 3 replicas, until a plan has added n3',
+    ]);
   });
 
   it('are not reported when the replication factor is lowered', () => {
