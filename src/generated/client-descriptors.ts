@@ -1838,6 +1838,10 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"address","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"address"},
             {"name":"connections","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"connections"},
             {"name":"commands_per_second","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"commandsPerSecond"},
+            {"name":"namespace","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":0,"jsonName":"namespace","proto3Optional":true},
+          ],
+          oneofDecl: [
+            {"name":"_namespace"},
           ],
         },
         {

@@ -1,9 +1,11 @@
+import { REDIS_DATABASES } from '../core/redis-databases.js';
+
 const MIB = 1024 * 1024;
 
 /** The limits of a Redis listener and its connections. `docs/reference/redis.md` lists them for users. */
 export const LISTENER_LIMITS = {
   connections: 10_000,
-  databases: 16,
+  databases: REDIS_DATABASES,
   /** Below the 5 s after which go-redis and redis-py send a command again. */
   timeoutMs: 2_500,
   /** An inline command, or the line with a length. */

@@ -1,4 +1,5 @@
 import { KvError } from '../core/errors.js';
+import { redisDatabases } from '../core/redis-databases.js';
 import type { RedisReport } from '../core/views/node-views.js';
 import type { LogIn } from '../env/caller-access.js';
 import type { Clock } from '../env/clock.js';
@@ -72,9 +73,7 @@ export class RedisServer {
       runId: toHex(random.bytes(20)),
       startedMs: clock.monotonicMs(),
       counts: { connections: 0, rejectedConnections: 0, commands: 0, errors: 0 },
-      namespaces: Array.from({ length: LISTENER_LIMITS.databases }, (_, database) =>
-        database === 0 ? settings.namespace : `${settings.namespace}-${database}`,
-      ),
+      namespaces: redisDatabases(settings.namespace),
       clients: new Set(),
       cursors: new LruCache(REMEMBERED_CURSORS),
     };
@@ -121,7 +120,8 @@ export class RedisServer {
   report(address: string): RedisReport {
     const { listener, metrics } = this.#context;
     const commandsPerSecond = metrics.rate.perSecond(listener.clock.monotonicMs());
-    return { address, connections: listener.clients.size, commandsPerSecond };
+    const { namespace } = listener.settings;
+    return { address, connections: listener.clients.size, commandsPerSecond, namespace };
   }
 
   /** Call it when `refusal` may have changed. A Redis client moves on only if its connection closes. */

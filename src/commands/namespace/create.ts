@@ -1,6 +1,7 @@
 import { Args, Flags } from '@oclif/core';
 import { ClientCommand } from '../../cli/client-command.js';
 import { changeNamespace, printChanged } from '../../cli/namespace/change-namespace.js';
+import { defaultModeOf } from '../../cli/namespace/default-mode.js';
 import {
   defaultTtlFlag,
   editsIn,
@@ -36,7 +37,7 @@ The mode cannot be changed later. With lww, the last write wins. With serial, ev
   static override readonly flags = {
     mode: Flags.string({
       helpValue: 'lww|serial|siblings',
-      summary: 'how concurrent writes are handled [default: lww]',
+      summary: 'how concurrent writes are handled [default: lww; serial for a Redis database]',
     }),
     home: Flags.string({
       helpValue: 'DC',
@@ -56,19 +57,16 @@ The mode cannot be changed later. With lww, the last write wins. With serial, ev
   async run(): Promise<void> {
     const { flags, args } = await this.parse(NamespaceCreate);
     const { replication: choice, home } = flags;
-    const mode = parseMode(flags.mode ?? 'lww');
-    if (home !== undefined && mode !== 'serial') throw badUsage('--home needs --mode serial');
+    const chosen = flags.mode === undefined ? undefined : parseMode(flags.mode);
+    if (home !== undefined && chosen !== 'serial') throw badUsage('--home needs --mode serial');
     const changed = await this.withClient(flags, (client) =>
-      changeNamespace(client, (described) => ({
-        action: 'create',
-        namespace: {
-          name: args.name,
-          mode,
-          home,
-          replication: choice === undefined ? undefined : replicationIn(choice, described),
-          ...newOptions(mode, editsIn(flags)),
-        },
-      })),
+      changeNamespace(client, async (described) => {
+        const mode = chosen ?? (await defaultModeOf(client, args.name));
+        const replication = choice === undefined ? undefined : replicationIn(choice, described);
+        const options = newOptions(mode, editsIn(flags));
+        const namespace = { name: args.name, mode, home, replication, ...options };
+        return { action: 'create', namespace };
+      }),
     );
     await printChanged(this, changed, 'created');
   }

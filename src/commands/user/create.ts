@@ -3,7 +3,8 @@ import { ClientCommand, type ConnectionFlags } from '../../cli/client-command.js
 import { promptOnTerminal } from '../../cli/confirm.js';
 import type { GivenFlags } from '../../cli/errors/advice.js';
 import { pathFlag } from '../../cli/flags.js';
-import { describedEndpoint } from '../../cli/member-endpoint.js';
+import { changeNamespace } from '../../cli/namespace/change-namespace.js';
+import { defaultModeOf } from '../../cli/namespace/default-mode.js';
 import { document } from '../../cli/output/lines.js';
 import { cleanText } from '../../cli/output/show-key.js';
 import { Authority, issueTime, type IssuedCertificate } from '../../cli/security/authority.js';
@@ -18,9 +19,8 @@ import {
   USER_ARGS,
 } from '../../cli/security/user-flags.js';
 import { badUsage, KvError } from '../../core/errors.js';
-import { unknownNamespace } from '../../core/metadata/namespaces.js';
+import { newOptions, unknownNamespace } from '../../core/metadata/namespaces.js';
 import { userNamespaces } from '../../core/metadata/restart-lease.js';
-import { defaultLevelOf } from '../../core/mode-rules.js';
 import { checkUserName } from '../../core/security/security-changes.js';
 import { userExists } from '../../core/security/user-entry.js';
 
@@ -104,12 +104,12 @@ export default class UserCreate extends ClientCommand {
   }
 
   async #createNamespace(flags: ConnectionFlags, name: string): Promise<void> {
-    const defaults = { mode: 'lww', replication: undefined, defaultTtlMs: undefined } as const;
-    const namespace = { name, defaultLevel: defaultLevelOf(defaults.mode), ...defaults };
-    await this.withClient(flags, async (client) =>
-      client.askNode(describedEndpoint(await client.describe()), (node, ms) =>
-        node.changeNamespace({ action: 'create', namespace }, ms),
-      ),
+    await this.withClient(flags, (client) =>
+      changeNamespace(client, async () => {
+        const mode = await defaultModeOf(client, name);
+        const namespace = { name, mode, replication: undefined, ...newOptions(mode, {}) };
+        return { action: 'create', namespace };
+      }),
     );
     await this.note(`created namespace ${name}`);
   }

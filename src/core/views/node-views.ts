@@ -69,6 +69,8 @@ export interface RedisReport {
   readonly connections: number;
   /** Over the last 5 seconds. */
   readonly commandsPerSecond: number;
+  /** The namespace of database 0. */
+  readonly namespace?: string | undefined;
 }
 
 /** Whether a node is drained, and the bytes of client requests still in flight. */

@@ -44,8 +44,8 @@ export class RouterTable {
 function problemOf(report: RouterReport): string | undefined {
   const { routerId, name, host, address, release, reads, writes, redis } = report;
   if (routerId === '' || address === '') return 'needs an id and an address';
-  const texts = [routerId, name, host, address, release, redis?.address ?? ''];
-  if (texts.some(({ length }) => length > LIMITS.textLength))
+  const texts = [routerId, name, host, address, release, redis?.address, redis?.namespace];
+  if (texts.some((text = '') => text.length > LIMITS.textLength))
     return `has a text of more than ${LIMITS.textLength} characters`;
   const figures = [
     ...[report.uptimeMs, report.cacheHitsPerSecond, report.cacheMissesPerSecond],

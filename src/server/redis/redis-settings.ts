@@ -1,5 +1,6 @@
 import { LIMITS } from '../../core/limits.js';
 import { isStrictName } from '../../core/metadata/names.js';
+import { DEFAULT_REDIS_NAMESPACE } from '../../core/redis-databases.js';
 import { parseAddress, type HostPort } from '../../host/host-port.js';
 import { LISTENER_LIMITS } from '../../redis/listener-limits.js';
 import type { RedisSettings } from '../../redis/server/listener.js';
@@ -36,7 +37,7 @@ export const REDIS_SETTINGS = [
     name: 'redis-namespace',
     value: 'text',
     helpValue: 'NAME',
-    fallback: 'redis',
+    fallback: DEFAULT_REDIS_NAMESPACE,
     help: 'namespace of Redis database 0; database N is NAME-N',
   },
   {
@@ -77,7 +78,7 @@ export function redisConfig(given: GivenSettings): RedisConfig {
   const listen = given['redis-listen']?.value ?? 'off';
   return {
     listen: listen === 'off' ? undefined : listen,
-    namespace: given['redis-namespace']?.value ?? 'redis',
+    namespace: given['redis-namespace']?.value ?? DEFAULT_REDIS_NAMESPACE,
     timeoutMs: given['redis-timeout']?.value ?? LISTENER_LIMITS.timeoutMs,
     isStrict: given['redis-strict']?.value ?? false,
   };

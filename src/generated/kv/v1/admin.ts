@@ -429,6 +429,8 @@ export interface RedisReport {
   readonly connections: number;
   /** Measured over the last 5 seconds. */
   readonly commandsPerSecond: number;
+  /** The namespace of database 0. */
+  readonly namespace?: string | undefined;
 }
 
 /**
@@ -4915,7 +4917,7 @@ export const ReportRouterResponse: MessageFns<ReportRouterResponse> = {
 };
 
 function createBaseRedisReport(): RedisReport {
-  return { address: "", connections: 0, commandsPerSecond: 0 };
+  return { address: "", connections: 0, commandsPerSecond: 0, namespace: undefined };
 }
 
 export const RedisReport: MessageFns<RedisReport> = {
@@ -4928,6 +4930,9 @@ export const RedisReport: MessageFns<RedisReport> = {
     }
     if (message.commandsPerSecond !== 0) {
       writer.uint32(25).double(message.commandsPerSecond);
+    }
+    if (message.namespace !== undefined) {
+      writer.uint32(34).string(message.namespace);
     }
     return writer;
   },
@@ -4967,6 +4972,14 @@ export const RedisReport: MessageFns<RedisReport> = {
             }
 
             message.commandsPerSecond = reader.double();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.namespace = reader.string();
             continue;
           }
         }
