@@ -1,5 +1,6 @@
 import { Args, Flags } from '@oclif/core';
 import type { KvClient } from '../../client/client.js';
+import { ERRORS } from '../../core/errors.js';
 import { awayState, hintsByTarget, type TargetHints } from '../../core/views/hint-backlog.js';
 import type { HintsAction } from '../../core/views/hint-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
@@ -49,7 +50,7 @@ export async function actOnHints(
   const { status, responses, missing, held } = await command.withClient(flags, async (client) => {
     const view = await client.status({ about: target, complete: target === '' });
     if (target !== '') hintsOf(view, target);
-    const holders = holdersOf(view, flags.holder);
+    const holders = holdersOf(view, flags.holder, target);
     const names = holders.map(({ name }) => name);
     return {
       status: view,
@@ -74,7 +75,8 @@ export async function actOnHints(
     result: { action, target: target === '' ? undefined : target, hints, holders: acted },
     warnings: [...held.warnings, ...missingWarnings(missing)],
     partial: missing,
-    exit: missingExit(missing),
+    exit:
+      missingExit(missing) ?? (held.warnings.length > 0 ? ERRORS.KV_UNAVAILABLE.exit : undefined),
     text: () =>
       nothing !== undefined
         ? `${nothing}\n`
@@ -92,7 +94,7 @@ export async function hintsFor(
   holder: string | undefined,
 ): Promise<Pick<TargetHints, 'count' | 'bytes'>> {
   const view = await client.status({ about: name, complete: false });
-  const holders = holdersOf(view, holder).map((node) => node.name);
+  const holders = holdersOf(view, holder, name).map((node) => node.name);
   const kept = (hintsOf(view, name)?.holders ?? []).filter(({ node }) => holders.includes(node));
   return {
     count: kept.reduce((sum, { count }) => sum + count, 0),
@@ -100,10 +102,16 @@ export async function hintsFor(
   };
 }
 
-/** Returns the named holder, or else all nodes that responded. */
-function holdersOf({ nodes }: StatusView, holder: string | undefined): StatusView['nodes'] {
-  const named = nodesNamed(nodes, holder);
-  return holder === undefined ? named.filter(({ report }) => report !== undefined) : named;
+/** Returns the named holder, or else all nodes but a silent target, which has no hints for itself. */
+function holdersOf(
+  { nodes }: StatusView,
+  holder: string | undefined,
+  target: string,
+): StatusView['nodes'] {
+  if (holder !== undefined) return nodesNamed(nodes, holder);
+  return nodes.filter(
+    ({ name, nodeId, report }) => report !== undefined || (name !== target && nodeId !== target),
+  );
 }
 
 /** Returns the hints stored for a node. @throws KvError KV_USAGE for an unknown node name */

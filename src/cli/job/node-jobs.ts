@@ -9,7 +9,12 @@ import { findBackup, followBackup } from '../backup/backup-calls.js';
 import { absenceWarnings, jobLines } from '../backup/render-backup.js';
 import { queryEach } from '../each-node.js';
 import { document } from '../output/lines.js';
-import { cancelRepair, followRepair, repairResult } from '../repair/follow-repair.js';
+import {
+  cancelRepair,
+  followRepair,
+  repairOutcome,
+  repairResult,
+} from '../repair/follow-repair.js';
 import { knownRepair, silentText } from '../repair/known-repairs.js';
 import { repairsOfAll } from '../repair/repairs-of-all.js';
 import { renderJobs } from '../storage/render-storage-jobs.js';
@@ -36,7 +41,7 @@ export const REPAIR_DRIVER: JobDriver = {
   follow: async (call) => {
     const all = await repairsOfAll(call.client, call.id);
     const job = await followRepair(call, all.status, knownRepair(all, call.id));
-    return repairResult(job, all.status);
+    return repairOutcome(job, all.status);
   },
   cancel: ({ client, id }) => cancelRepair(client, id),
   noPause: 'cancel it, which keeps the finished work, and start another repair later',

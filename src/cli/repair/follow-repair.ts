@@ -7,6 +7,7 @@ import type { StatusView } from '../../core/views/status-views.js';
 import { parseAddress } from '../../host/host-port.js';
 import { countOf, namesText } from '../../stdx/wording.js';
 import { repairJob } from '../../wording/job-progress.js';
+import { EXIT } from '../errors/exit-codes.js';
 import { detachedFrom, progressDisplay, showing, type FoundJob } from '../job/found-job.js';
 import { isOutage, OUTAGE_MS, pollJob, type JobWatch } from '../job/poll-job.js';
 import { missingWarnings, type MissingPart, type Warning } from '../output/envelope.js';
@@ -81,6 +82,13 @@ export function repairResult(job: RepairJobView, about: RepairContext): FoundJob
     exit: UNDONE.has(job.state) && hasReported === undefined ? FAILED_EXIT : undefined,
     text: (options) => renderRepairJob(job, options),
   };
+}
+
+/** Builds the result of a command that has waited for a repair. Only a whole repair exits with 0. */
+export function repairOutcome(job: RepairJobView, about: RepairContext): FoundJob {
+  const found = repairResult(job, about);
+  if (job.state === 'cancelled') return { ...found, exit: EXIT.cancelled };
+  return job.partial > 0 ? { ...found, exit: FAILED_EXIT } : found;
 }
 
 /** Cancels even a finished repair, because its final state may not have been persisted. */

@@ -6,9 +6,10 @@ import { countOf } from '../../stdx/wording.js';
 import type { NodeResponses } from '../each-node.js';
 import { EXIT } from '../errors/exit-codes.js';
 
-/** Returns the exit code if the job failed on any node. */
+/** Returns the exit code if the job failed on any node, or stopped before its end. */
 export function failedExit(jobs: readonly StorageJobView[]): number | undefined {
-  return jobs.some(({ state }) => state === 'failed') ? ERRORS.KV_STORE_FAILED.exit : undefined;
+  if (jobs.some(({ state }) => state === 'failed')) return ERRORS.KV_STORE_FAILED.exit;
+  return jobs.some(({ state }) => state === 'stopped') ? ERRORS.KV_UNAVAILABLE.exit : undefined;
 }
 
 /** Like `failedExit`, but also fails if verification found damage or was incomplete. */
@@ -18,7 +19,8 @@ export function verdictExit({
 }: Pick<NodeResponses<StorageJobView>, 'responses' | 'missing'>): number | undefined {
   const hasDamage = jobs.some(isDamaged);
   const isWhole = missing.length === 0 && jobs.every(isComplete);
-  return failedExit(jobs) ?? (hasDamage ? EXIT.damaged : isWhole ? undefined : EXIT.unverified);
+  const failed = jobs.filter(({ state }) => state === 'failed');
+  return failedExit(failed) ?? (hasDamage ? EXIT.damaged : isWhole ? undefined : EXIT.unverified);
 }
 
 /** Whether verification was complete and found no damage. */

@@ -16,7 +16,7 @@ import {
 import { problemsText } from '../../cli/restart/stop-safety.js';
 import { takeSurvey } from '../../cli/restart/survey.js';
 import { OUTAGE_FLAG, withCluster } from '../../cli/restart/with-cluster.js';
-import { badUsage } from '../../core/errors.js';
+import { badUsage, ERRORS } from '../../core/errors.js';
 import { countOf, namesText } from '../../stdx/wording.js';
 
 const STEP_MS = { usual: 10 * 60_000, max: 24 * 3_600_000 };
@@ -25,7 +25,7 @@ const STEP_MS = { usual: 10 * 60_000, max: 24 * 3_600_000 };
 export default class ClusterRestart extends ClientCommand {
   static override readonly summary = 'restart all nodes with your command, keeping every quorum';
 
-  static override readonly description = `For each node, host or rack, it waits until stopping is safe, runs COMMAND, and waits until the nodes are back and have received their hints. Safe steps go first. Nodes that are down are left out, with a warning.
+  static override readonly description = `For each node, host or rack, it waits until stopping is safe, runs COMMAND, and waits until the nodes are back and have received their hints. Safe steps go first. Nodes that are down are left out; the command then exits with 75, unless --skip names them.
 
 COMMAND follows --, runs on this machine without a shell, and must stop and start the nodes. It gets the lists KV_RESTART_NODES, KV_RESTART_HOSTS and KV_RESTART_ADDRESSES as environment variables. KV_RESTART_NODE, KV_RESTART_HOST, KV_RESTART_RACK and KV_RESTART_DC are set if the step has only one. Its output goes to standard error.
 
@@ -89,12 +89,13 @@ The run stops at the first failure (exit 75) or timeout (124). Run it again, on 
       const survey = await takeSurvey(parts.cluster);
       const restart = new RollingRestart(parts, survey);
       const view = await (dryRun ? restart.preview() : restart.run());
-      const message = `down, and therefore left out: ${namesText(view.down)}`;
+      const message = `down, and therefore left out: ${namesText(view.down)}; to accept that, name them in --skip`;
       await this.print({
         cluster: survey.status.cluster,
         viewedFrom: survey.status.viewedFrom,
         result: { by, dryRun, ...view },
         warnings: view.down.length === 0 ? [] : [{ code: 'KV_NODE_DOWN', message }],
+        exit: view.down.length > 0 && !dryRun ? ERRORS.KV_UNAVAILABLE.exit : undefined,
         text: (options) => (dryRun ? previewText(view, options) : `Restarted ${sumText(view)}.\n`),
       });
     });

@@ -9,7 +9,7 @@ import {
   renderRepairPlan,
   type ShownRepairPlan,
 } from '../../cli/repair/render-repair.js';
-import { endpointOf, followRepair, repairResult } from '../../cli/repair/follow-repair.js';
+import { endpointOf, followRepair, repairOutcome } from '../../cli/repair/follow-repair.js';
 import { tokenRangeFlag } from '../../cli/storage/token-range.js';
 import type { KvClient } from '../../client/client.js';
 import { KvError } from '../../core/errors.js';
@@ -22,7 +22,7 @@ export default class Repair extends ClientCommand {
   static override readonly summary = 'synchronise replicas now and show progress';
 
   static override readonly description =
-    'Nodes repair automatically in the background; this command starts a repair now. Without a selector, it repairs every range in the cluster. Several selectors are combined with AND. The node you connect to drives the repair. Ctrl-C detaches; the repair continues.';
+    'Nodes repair automatically in the background; this command starts a repair now. Without a selector, it repairs every range in the cluster. Several selectors are combined with AND. The node you connect to drives the repair. Ctrl-C detaches; the repair continues.\n\nExits with 75 if a range failed or lacked an owner, and with 1 if the repair was cancelled.';
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',
@@ -103,7 +103,7 @@ export default class Repair extends ClientCommand {
       `Repair ${job.id} started on ${job.node}. Ctrl-C detaches; the repair continues.`,
     );
     const endpoint = endpointOf(viewing(status));
-    await this.print(repairResult(await followRepair(watch, status, { endpoint, job }), status));
+    await this.print(repairOutcome(await followRepair(watch, status, { endpoint, job }), status));
   }
 
   /** Calls the node that returned the status. That node drives the repair. */

@@ -2,7 +2,7 @@ import { Args } from '@oclif/core';
 import { ClientCommand } from '../../cli/client-command.js';
 import { EXIT } from '../../cli/errors/exit-codes.js';
 import { knownRepair } from '../../cli/repair/known-repairs.js';
-import { followRepair, repairResult } from '../../cli/repair/follow-repair.js';
+import { followRepair, repairOutcome } from '../../cli/repair/follow-repair.js';
 import { repairsOfAll } from '../../cli/repair/repairs-of-all.js';
 
 /** Watches a repair until it finishes. */
@@ -32,6 +32,6 @@ export default class RepairWatch extends ClientCommand {
       const watch = { command: this, flags, client, signal };
       return { status: all.status, job: await followRepair(watch, all.status, one) };
     });
-    await this.print(repairResult(job, status));
+    await this.print(repairOutcome(job, status));
   }
 }

@@ -4,7 +4,10 @@ import type { WriteResult } from '../../../src/client/client.js';
 import Compact from '../../../src/commands/compact/index.js';
 import HintsPause from '../../../src/commands/hints/pause.js';
 import HintsPurge from '../../../src/commands/hints/purge.js';
+import HintsReplay from '../../../src/commands/hints/replay.js';
+import JobWatch from '../../../src/commands/job/watch.js';
 import RepairStatus from '../../../src/commands/repair/status.js';
+import RepairWatch from '../../../src/commands/repair/watch.js';
 import StorageFlush from '../../../src/commands/storage/flush.js';
 import { KvError, type ErrorCode } from '../../../src/core/errors.js';
 import type { RepairResult } from '../../../src/core/repair/repair-views.js';
@@ -47,6 +50,33 @@ describe('a command that nodes reject', () => {
     const nodes = { ...healthy, status: async () => exampleStatus, hints: failing(code) };
     const run = await runCommand(HintsPurge, ['n4', '--confirm', 'n4'], { nodes });
     expect(run).toMatchObject({ exit, stdout: '0 hints purged\n' });
+  });
+});
+
+describe('a command that has done only a part of its work', () => {
+  it.each([
+    [{ partial: 0 }, undefined],
+    [{ partial: 3 }, 75],
+    [{ state: 'cancelled' }, 1],
+  ] as const)('ends a repair with %j with exit code %s', async (facts, exit) => {
+    const jobs = [{ ...repairJob('r-1', 'done'), ...facts }];
+    const repair = async (): Promise<RepairResult> => ({ node: 'n1', plan: undefined, jobs });
+    const nodes = { ...healthy, repair };
+    expect(await runCommand(RepairWatch, ['r-1'], { nodes })).toMatchObject({ exit });
+    expect(await runCommand(JobWatch, ['r-1'], { nodes })).toMatchObject({ exit });
+  });
+
+  it('exits with 75 if the compaction of its last node is cancelled', async () => {
+    const nodes = { ...healthy, storageJob: async () => ({ ...done, state: 'stopped' as const }) };
+    expect(await runCommand(Compact, ['--node', 'n1'], { nodes })).toMatchObject({ exit: 75 });
+  });
+
+  it('exits with 75 if a holder of hints is down, or their replay is held', async () => {
+    const hints = async (): Promise<HintsDone> => ({ node: 'n1', hints: 0 });
+    const nodes = { ...healthy, status: async () => exampleStatus, hints };
+    expect(await runCommand(HintsPause, ['n4'], { nodes })).toMatchObject({ exit: undefined });
+    expect(await runCommand(HintsPause, ['n1'], { nodes })).toMatchObject({ exit: 75 });
+    expect(await runCommand(HintsReplay, ['n4'], { nodes })).toMatchObject({ exit: 75 });
   });
 });
 
