@@ -4,7 +4,7 @@ import type { KvClient } from '../../client/client.js';
 import { KvError } from '../../core/errors.js';
 import { waitsForUpgrade } from '../../core/features.js';
 import { isInPlace } from '../../core/rebalance/in-place.js';
-import { blockersOf, undecidedAsWarnings } from '../../core/rebalance/plan-blockers.js';
+import { blockersOf } from '../../core/rebalance/plan-blockers.js';
 import { idlePlanJob } from '../../wording/job-progress.js';
 import { commitCommand, needsDecision, strictestPassingChecks } from '../../wording/plan-text.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
@@ -131,15 +131,12 @@ export async function carryOut(session: PlanSession, request: PlanRequest): Prom
   const { printer, signal } = session;
   const { change, flags, decisions } = request;
   const { checks, stage = false, 'dry-run': dryRun } = flags;
-  const isConfirmed = flags.yes === true || flags.confirm !== undefined;
-  const asks = decisions !== undefined || change.action === 'add-dc' || !(dryRun || isConfirmed);
-  const how = { checks, commit: !stage, decisions: asks ? (decisions ?? {}) : undefined };
+  const how = { checks, commit: !stage, decisions: decisions ?? {} };
   const preview = (): Promise<TopologyView> =>
     changeTopology(session, change, { ...how, dryRun: true });
   // The new nodes of a machine may have the names of the old ones.
   const mayBeInPlace = isInPlace(change) || change.action === 'replace-host';
-  const tried = await (mayBeInPlace ? settled(preview, fails('dead'), signal) : preview());
-  const shown = asks ? tried : withWarnings(tried);
+  const shown = await (mayBeInPlace ? settled(preview, fails('dead'), signal) : preview());
   if (shown.repeats !== undefined) {
     await repeatPlan(session, shown, request);
     return;
@@ -341,14 +338,6 @@ const ALREADY: Readonly<Record<DcChange['action'], string>> = {
 
 /** Same as KV_PLAN_REFUSED. */
 const REFUSED_EXIT = 6;
-
-/** Shows a plan as a script would start it: a missing decision is only a warning. */
-export function withWarnings({ preview, ...view }: TopologyView): TopologyView {
-  return {
-    ...view,
-    preview: preview && { ...preview, checks: undecidedAsWarnings(preview.checks) },
-  };
-}
 
 /** Builds the JSON result for staged and running changes, adding the plan's job id. */
 export function topologyResult({ epoch, staged, plan, preview, ended }: TopologyView): object {

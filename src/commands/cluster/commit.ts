@@ -8,7 +8,7 @@ export default class ClusterCommit extends ClientCommand {
   static override readonly summary = 'start all staged changes as one plan';
 
   static override readonly description =
-    'The cluster keeps serving requests while data moves. The plan runs on the cluster, so Ctrl-C only detaches. Use `kv job` to watch, pause or cancel it. While a plan runs, only staged removals and replacements of dead nodes can start, and they interrupt it.\n\nA plan needs a decision if it would copy a namespace to a new data centre, or make its default level need the link between data centres. Give one with the data centre flags, as for `kv dc add`. With --yes and none of those flags, the command warns and proceeds.';
+    'The cluster keeps serving requests while data moves. The plan runs on the cluster, so Ctrl-C only detaches. Use `kv job` to watch, pause or cancel it. While a plan runs, only staged removals and replacements of dead nodes can start, and they interrupt it.\n\nA plan needs a decision if it would copy a namespace to a new data centre, or make its default level need the link between data centres. Give one with the data centre flags, as for `kv dc add`.';
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',

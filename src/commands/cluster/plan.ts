@@ -1,6 +1,6 @@
 import { ClientCommand } from '../../cli/client-command.js';
 import { renderPlan } from '../../cli/rebalance/render-plan.js';
-import { topologyResult, withWarnings } from '../../cli/rebalance/plan-workflow.js';
+import { topologyResult } from '../../cli/rebalance/plan-workflow.js';
 import { CHECKS_FLAG } from '../../cli/rebalance/topology-flags.js';
 import { blockersOf } from '../../core/rebalance/plan-blockers.js';
 import { planCommands, stagedCommands } from '../../wording/plan-text.js';
@@ -33,8 +33,8 @@ HOLDS is the share of keys that a node stores now, and AFTER is its share after 
     await this.print({
       cluster: view.cluster,
       viewedFrom: view.viewedFrom,
-      result: { ready: isReady(withWarnings(view), flags.checks), ...topologyResult(view) },
-      text: (options) => renderPlan(withWarnings(view), frame, options),
+      result: { ready: isReady(view, flags.checks), ...topologyResult(view) },
+      text: (options) => renderPlan(view, frame, options),
     });
   }
 }

@@ -185,7 +185,7 @@ If the default level would come to depend on the link between data centres, add 
   async #target(
     { client, described }: PlanSession,
     name: string,
-    { replication: choice, home, yes, 'dry-run': isDryRun }: ReplicationFlags,
+    { replication: choice, home }: ReplicationFlags,
   ): Promise<{
     readonly replication: Readonly<Record<string, number>>;
     readonly isUnchanged: boolean;
@@ -204,8 +204,7 @@ If the default level would come to depend on the link between data centres, add 
         `--home needs serial mode, but ${name} is in ${found.mode} mode`,
       );
     const unnamed = typeof choice === 'number' ? unnamedDc(found, choice, described) : undefined;
-    if (unnamed !== undefined && !yes && !isDryRun) throw unnamed;
-    if (unnamed !== undefined) this.warnOnce({ code: 'KV_UNNAMED_DC', message: unnamed.message });
+    if (unnamed !== undefined) throw unnamed;
     const now = replicationNow(found, described);
     const replication = choice === undefined ? now : replicationIn(choice, described);
     const lines = changeLines(

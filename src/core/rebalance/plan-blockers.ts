@@ -14,13 +14,3 @@ export function blockersOf(
     needsDecision === true ? strictness !== 'skip' : !passed && required[strictness].includes(name),
   );
 }
-
-/**
- * Turns each check that needs an operator's decision into a warning. A caller that cannot be asked,
- * such as a program older than the decisions, would otherwise be refused.
- */
-export function undecidedAsWarnings(checks: readonly PlanCheck[]): readonly PlanCheck[] {
-  return checks.map(({ needsDecision, ...check }) =>
-    needsDecision === true ? { ...check, name: 'nodes', code: 'KV_UNDECIDED' } : check,
-  );
-}

@@ -139,9 +139,8 @@ export function decisionChecks(
 ): readonly PlanCheck[] {
   const isCopied = ({ before }: NamespaceEffect): boolean =>
     (choiceFor(decisions, before.name) ?? 'keep') !== 'keep';
-  // Older clients reject a check name that they do not know.
   const open = (message: string): PlanCheck =>
-    opened ? { name: 'copies', passed: false, message, needsDecision: true } : warning(message);
+    opened ? { needsDecision: true, code: 'KV_UNDECIDED', ...obstacle(message) } : warning(message);
   const undecided = effects.filter((one) => one.undecidedDcs.length > 0 && !isCopied(one));
   const isUndecided = (one: NamespaceEffect): boolean =>
     one.newDcs.length > 0 && undecided.includes(one);
@@ -155,16 +154,12 @@ export function decisionChecks(
     ...groupByText(undecided.filter(isUndecided), targetOf).map(([dcs, names]) =>
       open(`${names} would be copied to ${dcs}: decide with --keep, --copy or --copy-local`),
     ),
-    // Leaving a namespace where it is moves no data, and scripts of release 0.3.0 rely on it.
     ...groupByText(
       undecided.filter((one) => !isUndecided(one)),
       targetOf,
-    ).map(([dcs, names]) => ({
-      ...warning(
-        `${names} will not be copied to ${dcs}: to choose, add --keep, --copy or --copy-local`,
-      ),
-      code: 'KV_UNDECIDED',
-    })),
+    ).map(([dcs, names]) =>
+      open(`${names} would not be copied to ${dcs}: decide with --keep, --copy or --copy-local`),
+    ),
     ...groupByText(unaccepted.filter(isUndecided), linkOf).map(([why, names]) =>
       open(`${names} would depend on the link between data centres: ${why}`),
     ),
@@ -228,6 +223,11 @@ export const IRREVERSIBLE = { code: 'KV_IRREVERSIBLE' };
 /** Builds a check that never blocks a plan. */
 export function warning(message: string): PlanCheck {
   return { name: 'nodes', passed: false, message };
+}
+
+/** Builds a check that blocks a plan under strict checks, because its data would be less safe. */
+export function obstacle(message: string): PlanCheck {
+  return { name: 'copies', passed: false, message };
 }
 
 /** Returns each text with the names of the namespaces that it applies to. */

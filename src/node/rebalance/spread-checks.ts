@@ -1,20 +1,23 @@
-import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { memberOf } from '../../core/metadata/member-of.js';
-import { ringMembers } from '../../core/metadata/replication.js';
+import { ringMembers, shortCentres } from '../../core/metadata/replication.js';
 import { userNamespaces } from '../../core/metadata/restart-lease.js';
 import { crowdingOf, crowdingText, type Crowding } from '../../core/rebalance/crowding.js';
 import type { MovedPiece } from '../../core/rebalance/move-between.js';
 import { stateAfter } from '../../core/rebalance/planned-state.js';
 import type { PlanCheck } from '../../core/rebalance/topology-views.js';
-import { centresOf, racksOf, splitHost } from '../../core/views/locations.js';
+import { centresOf, DEFAULT_RACK, racksOf, splitHost } from '../../core/views/locations.js';
 import type { Steps } from '../../stdx/steps.js';
 import { countOf } from '../../stdx/wording.js';
-import { warning } from './namespace-effects.js';
+import { obstacle, warning } from './namespace-effects.js';
 import { countRanges, type CheckedPlan, type Move } from './plan-preview.js';
 
 const CROWDED = { code: 'KV_REPLICAS_CROWDED' };
 
-/** Warns of a plan that spreads replicas worse over racks or hosts. None of this blocks it. */
+/**
+ * Blocks a plan after which a key's replicas span fewer racks or hosts, and one whose new node seems
+ * to lack `--rack`. Replicas that are added where others already are only get a warning.
+ */
 export function* spreadChecks(
   plan: CheckedPlan,
   moves: readonly Move[],
@@ -22,12 +25,18 @@ export function* spreadChecks(
   const crowded = crowdedRacks(plan);
   return [
     ...(yield* hostChecks(plan, moves)),
-    ...crowded.map((one) => ({
-      ...warning(`${crowdingText(one, 'will have')}: correct the racks, or add one`),
-      ...CROWDED,
-    })),
-    ...[...replacementWarnings(plan), ...rackWarnings(plan, crowded)].map(warning),
+    ...crowded.map((one) => {
+      const check = one.places < racksIn(plan.view.metadata, one.dc).size ? obstacle : warning;
+      const message = `${crowdingText(one, 'will have')}: correct the racks, or add one`;
+      return { ...check(message), ...CROWDED };
+    }),
+    ...newNodeChecks(plan),
+    ...rackWarnings(plan, crowded).map(warning),
   ];
+}
+
+function racksIn(state: ClusterMetadata, dc: string): ReadonlySet<string> {
+  return new Set(ringMembers(state).flatMap((one) => (one.dc === dc ? one.rack : [])));
 }
 
 /** Returns where more replicas will share a rack than do now. */
@@ -40,13 +49,25 @@ function crowdedRacks({ view: { metadata }, changes }: CheckedPlan): readonly Cr
   });
 }
 
-function replacementWarnings({ view: { metadata }, changes }: CheckedPlan): readonly string[] {
+/** A node without `--rack` is in the default rack by name, and may really be beside any replica. */
+function newNodeChecks({ view: { metadata }, changes }: CheckedPlan): readonly PlanCheck[] {
   return changes.flatMap((change) => {
-    if (change.kind !== 'join' || change.replaces === undefined) return [];
-    const fresh = memberOf(metadata, change.nodeId);
-    const old = memberOf(metadata, change.replaces);
-    if (fresh === undefined || old?.dc !== fresh.dc || old.rack === fresh.rack) return [];
-    return `${fresh.name} is in rack ${fresh.rack}, but ${old.name} is in rack ${old.rack}: unless you mean that, first restart ${fresh.name} with --rack ${old.rack}`;
+    const fresh = change.kind === 'join' ? memberOf(metadata, change.nodeId) : undefined;
+    if (change.kind !== 'join' || fresh === undefined) return [];
+    const { name, rack, dc } = fresh;
+    const old = memberOf(metadata, change.replaces ?? '');
+    if (old !== undefined) {
+      if (old.dc !== dc || old.rack === rack) return [];
+      return (rack === DEFAULT_RACK ? obstacle : warning)(
+        `${name} is in rack ${rack}, but ${old.name} is in rack ${old.rack}: unless you mean that, first restart ${name} with --rack ${old.rack}`,
+      );
+    }
+    const racks = racksIn(metadata, dc);
+    if (rack !== DEFAULT_RACK || racks.size === 0 || racks.has(rack)) return [];
+    // A missing replica is worse than one in a doubtful rack.
+    return (shortCentres(metadata).has(dc) ? warning : obstacle)(
+      `${name} is in the default rack ${rack}, unlike the other nodes of ${dc}: unless you mean that, first restart it with its --rack`,
+    );
   });
 }
 
@@ -77,7 +98,7 @@ function rackWarnings(
 }
 
 /**
- * Warns if a plan puts more replicas of a range on one machine than it had there before. Placement
+ * Objects if a plan puts more replicas of a range on one machine than it had there before. Placement
  * does that when there are fewer machines than replicas, or one is in several racks.
  */
 function* hostChecks(
@@ -86,8 +107,9 @@ function* hostChecks(
 ): Steps<readonly PlanCheck[]> {
   const { members } = view.metadata;
   const hosts = new Map(members.map(({ nodeId, dc, host }) => [nodeId, `${dc}/${host}`]));
-  const shared = (owners: readonly NodeId[]): number =>
-    owners.length - new Set(owners.map((nodeId) => hosts.get(nodeId))).size;
+  const spread = (owners: readonly NodeId[]): number =>
+    new Set(owners.map((nodeId) => hosts.get(nodeId))).size;
+  const shared = (owners: readonly NodeId[]): number => owners.length - spread(owners);
   if (new Set(hosts.values()).size === 1) {
     // Only new nodes suggest that the cluster will survive more than before.
     if (!changes.some(({ kind }) => kind === 'join')) return [];
@@ -102,5 +124,8 @@ function* hostChecks(
     .flatMap(({ namespaces }) => userNamespaces(namespaces).map(({ name }) => name))
     .join(' ');
   const message = `${yield* countRanges(crowded, isCrowded)} ranges of ${names} will have several replicas on one host, which then fail together: add a host`;
-  return [{ ...warning(message), ...CROWDED }];
+  const isNarrower = (one: MovedPiece): boolean =>
+    isCrowded(one) && spread(one.next) < spread(one.old);
+  const check = (yield* countRanges(crowded, isNarrower)) > 0 ? obstacle : warning;
+  return [{ ...check(message), ...CROWDED }];
 }

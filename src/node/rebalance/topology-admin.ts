@@ -10,7 +10,7 @@ import { clusterViewOf, type ClusterView } from '../../core/metadata/cluster-vie
 import { formatOf, DERIVED_SINCE, withoutDerived } from '../../core/metadata/metadata-format.js';
 import { forgottenIn } from '../../core/rebalance/forgotten.js';
 import { isInPlace } from '../../core/rebalance/in-place.js';
-import { blockersOf, undecidedAsWarnings } from '../../core/rebalance/plan-blockers.js';
+import { blockersOf } from '../../core/rebalance/plan-blockers.js';
 import { beginPlan } from '../../core/rebalance/plan-entries.js';
 import type { PlanProgress } from '../../core/rebalance/plan-views.js';
 import type { TopologyPlan } from '../../core/rebalance/topology-plan.js';
@@ -419,12 +419,9 @@ export class TopologyAdmin {
 /** @throws KvError KV_PLAN_REFUSED if a check blocks a request that is not a dry run */
 function refuseBlocked(
   preview: Pick<PlanPreview, 'checks'> | undefined,
-  { change, checks, dryRun, decisions }: TopologyChangeRequest,
+  { checks, dryRun }: TopologyChangeRequest,
 ): void {
-  const found = preview?.checks ?? [];
-  // A program written before decisions existed sends none, and must not be blocked for that.
-  const asks = decisions !== undefined || change.action === 'add-dc';
-  const blockers = blockersOf(asks ? found : undecidedAsWarnings(found), checks);
+  const blockers = blockersOf(preview?.checks ?? [], checks);
   if (blockers.length === 0 || dryRun) return;
   throw new KvError(
     'KV_PLAN_REFUSED',

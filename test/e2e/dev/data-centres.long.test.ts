@@ -79,10 +79,10 @@ it('a data centre is added and retired, and a third outlives the first', async (
     'dc1=1,dc3=1',
   );
   const spread = 'kv namespace alter sessions --replication dc1=1,dc3=1 --dry-run';
-  expect(await run(spread)).toMatch(/WARN +namespace sessions would depend on the link/);
-  expect(await run('kv namespace alter sessions --replication 1 --dry-run --json')).toContain(
-    'KV_UNNAMED_DC',
+  expect(await run(`${spread} # exits with 6`)).toMatch(
+    /FAIL +namespace sessions would depend on the link/,
   );
+  await run('kv namespace alter sessions --replication 1 --yes # exits with 6');
   expect(await run(`${spread} --local-level`)).toContain('quorum -> local-quorum');
 
   const second = await start('n3', 'dc2');
@@ -111,16 +111,18 @@ it('a data centre is added and retired, and a third outlives the first', async (
   expect(await run('kv get hello && kv get -n accounts alice')).toMatch(/world\s*5/);
   expect(await run('kv dc list --json && kv namespace list --json')).not.toMatch(/dc[12]"/);
 
-  // Scripts that are older than the decisions get a warning.
+  // Confirming a plan decides nothing.
   await start('n4', 'dc4');
-  await until('kv cluster commit --dry-run');
-  await run('kv cluster commit # exits with 6');
+  await until('kv cluster commit --decide keep --dry-run');
   await run('kv dc add dc4 --yes # exits with 6');
-  const committed = await run('kv cluster commit --yes --json');
-  expect(committed).toMatch(/KV_UNDECIDED[^]*default would be copied to dc4[^]*KV_ONE_DATA_CENTRE/);
+  expect(await run('kv cluster commit --yes --json # exits with 6')).toContain(
+    'default would be copied to dc4',
+  );
+  await run('kv cluster commit --decide keep --yes');
+  await run('kv namespace create later');
   const fifth = await start('n5', 'dc5', ['--commit']);
   await expect
     .poll(() => fifth.process.stderr, { timeout: 30_000 })
-    .toContain('warning: namespace default would be copied to dc5');
+    .toMatch(/no plan was started: .*later would be copied to dc5/);
   expect([...unrun]).toEqual([]);
 }, 360_000);

@@ -33,7 +33,8 @@ it('replaces a killed machine of two nodes as the guide says, after a start in t
   expect(await kv('node replace m3a --with m5a --confirm m3a', 6)).toMatch(
     /\(m5b joins\)[^]*--host m3 --with-host m5/,
   );
-  expect(await kv(`${machine} --dry-run --json`)).toContain('KV_REPLICAS_CROWDED');
+  expect(await kv(`${machine} --dry-run --json`, 6)).toContain('KV_REPLICAS_CROWDED');
+  expect(await kv(`${machine} --confirm m3`, 6)).toContain('restart m5a with --rack c');
   for (const words of ['--host m3 --with m5a', 'm3a --with-host m5', '--host m3', 'm3a'])
     await kv(`node replace ${words}`, 2);
 

@@ -4,6 +4,7 @@ import { ChangingCluster, KEYS } from '../../support/cluster/changing-cluster.js
 
 const CODE = 'KV_REPLICAS_CROWDED';
 const COMMIT = { commit: true };
+const ANYWAY = { commit: true, checks: 'enabled' } as const;
 
 /** The rack of each node, and its host unless that is its own name: `a`, or `a/m1`. */
 type Places = Record<string, string>;
@@ -66,9 +67,25 @@ it.each<[string, string, TopologyChange, string, RegExp | undefined]>([
   if (fresh !== '') await cluster.join('n9');
   const expected = wanted === undefined ? [] : [expect.stringMatching(wanted)];
   expect(await warningsOf(cluster, change)).toEqual(expected);
-  await cluster.change('n1', change, COMMIT);
+  // A plan that only adds replicas leaves them on as many racks as before.
+  const isRefused = wanted !== undefined && change !== FOUR && change.action !== 'commit';
+  if (isRefused) expect(await cluster.refusal('n1', change, COMMIT)).toMatch(wanted);
+  await cluster.change('n1', change, isRefused ? ANYWAY : COMMIT);
   await cluster.planEnds();
   expect(await alertsOf(cluster)).toEqual(expected);
+});
+
+it.each<[string, TopologyChange, string]>([
+  ['rack1 rack2 rack3', REPLACE, 'restart n9 with --rack rack3'],
+  ['rack1 rack2 rack3 rack3', REPLACE, 'restart n9 with --rack rack3'],
+  ['a b c', REPLACE, 'restart n9 with --rack c'],
+  ['a b c', { action: 'commit' }, 'restart it with its --rack'],
+])('among %s, a new node without a rack is refused in %j', async (places, change, advice) => {
+  const cluster = await boot(places);
+  if (change === REPLACE) await cluster.lose('n3');
+  place(cluster, { n9: 'rack1' });
+  await cluster.join('n9');
+  expect(await cluster.refusal('n1', change, COMMIT)).toContain(advice);
 });
 
 it('a plan that leaves the spread as bad as it was does not warn', async () => {

@@ -185,12 +185,12 @@ describe('a plan that reaches a new data centre', () => {
       expect(await waiting().refusal(change, { decisions })).toContain('would be copied to dc2');
   });
 
-  it('starts for a program that knows no decisions, unless it adds the data centre', async () => {
+  it('is refused for a program that sends no decisions', async () => {
     const how = { decisions: undefined };
-    expect((await waiting().request(COMMIT, how)).plan).toBeDefined();
-    expect(
-      (await Cluster.of([3, 2]).request({ action: 'leave', node: 'n3' }, how)).plan,
-    ).toBeDefined();
+    expect(await waiting().refusal(COMMIT, how)).toContain('would be copied to dc2');
+    expect(await Cluster.of([3, 2]).refusal({ action: 'leave', node: 'n3' }, how)).toContain(
+      '--accept-link',
+    );
     expect(await waiting().refusal(ADD, how)).toContain('would be copied to dc2');
   });
 
@@ -503,15 +503,16 @@ describe('a data centre that is added again', () => {
   });
 
   it.each([{ ...ADD, dc: 'dc3' }, { action: 'commit' } as const])(
-    'leaves out a namespace without a decision that would not be copied, and warns: $action',
+    'needs a decision also for a namespace that would not be copied: $action',
     async (change) => {
       const cluster = fresh();
       await cluster.finish(ADD, { decisions: { others: 'copy-local' } });
       const how = { decisions: { copyLocal: ['default', 'homed'] } };
       const { preview } = await cluster.stage('dc3', 7).request(change, { ...how, dryRun: true });
       const warning = preview?.checks.find(({ code }) => code === 'KV_UNDECIDED');
-      expect(warning?.message).toContain('accounts will not be copied to dc3');
-      await cluster.request(change, how);
+      expect(warning?.message).toContain('accounts would not be copied to dc3');
+      await expect(cluster.request(change, how)).rejects.toMatchObject({ code: 'KV_PLAN_REFUSED' });
+      await cluster.request(change, { decisions: { ...how.decisions, others: 'keep' } });
       expect(cluster.planned('accounts').replication).toEqual({ dc1: 3, dc2: 3 });
     },
   );
