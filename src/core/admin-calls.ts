@@ -95,7 +95,7 @@ export interface AdminCalls {
 
 /** The admin calls as a node serves them: a change of the metadata carries its requester. */
 export interface ServedAdminCalls extends Required<Omit<AdminCalls, 'users' | 'security'>> {
-  /** With `complete`, it lists every observer's view by name, as earlier releases expect. */
+  /** With `complete`, it lists every observer's view by name. */
   gossip(timeoutMs: number, complete?: boolean): Promise<GossipView>;
   changeNamespace(
     change: NamespaceChange,

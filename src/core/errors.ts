@@ -378,7 +378,7 @@ export interface ReplicaReport {
   readonly state: string;
   /** Free text after the state: `1.2 ms`, `14 s`. */
   readonly detail?: string | undefined;
-  /** For a replica that is down: for how long. Nodes before 0.5.0 say so only in `detail`. */
+  /** For a replica that is down: for how long. */
   readonly downMs?: number | undefined;
 }
 

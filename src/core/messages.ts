@@ -46,12 +46,8 @@ export interface Hello {
   readonly format: number;
   /** History of the sender's metadata log; absent if it has no log. */
   readonly history?: LogHistory | undefined;
-  /** Absent before release 0.4.0. */
   readonly lineage?: Lineage | undefined;
-  /**
-   * The sender's address, for a receiver whose log does not list the sender yet. Absent before
-   * release 0.5.0.
-   */
+  /** The sender's address, for a receiver whose log does not list the sender yet. */
   readonly address?: { readonly host: string; readonly port: number } | undefined;
   /**
    * The member that the sender has dialled, and when the sender's data directory was first used, or 0
@@ -136,7 +132,7 @@ export interface AssignRequest {
   readonly key: Uint8Array;
   /** The output of `encodeSiblingWrite`. */
   readonly write: Uint8Array;
-  /** Replaces the write's TTL, which is there for owners of release 0.5.0. */
+  /** Replaces the write's TTL. */
   readonly expiresAtMs?: number | undefined;
 }
 
@@ -180,7 +176,7 @@ export interface RecordDigest {
 
 interface ReplicaTimes {
   readonly stamp: Stamp;
-  /** The replica's expiry watermark, in the reply to a read. Release 0.2.0 has none. */
+  /** The replica's expiry watermark, in the reply to a read. */
   readonly expiredMs?: number | undefined;
 }
 
@@ -328,7 +324,7 @@ export type MetaRequest =
   | {
       readonly kind: 'report';
       readonly brief?: BriefRequest | undefined;
-      /** Asks for these measurements instead. A node before 0.6.0 still sends its report. */
+      /** Asks for these measurements instead. */
       readonly latency?: readonly LatencyWindow[] | undefined;
     }
   /** Asks the receiver to dial these nodes over TLS. */
@@ -345,7 +341,7 @@ export interface ReportedLinks extends LinkFailureView {
   readonly members?: Uint8Array | undefined;
 }
 
-/** Asks for a report whose size does not grow with the cluster. Older nodes ignore it. */
+/** Asks for a report whose size does not grow with the cluster. */
 export interface BriefRequest {
   /** Identifies the sender's list of members. */
   readonly membersHash: number;
@@ -359,9 +355,9 @@ export interface AdminCall {
   readonly request: Uint8Array;
   /** The call changes state, so it may have taken effect even if the response is lost. */
   readonly order: boolean;
-  /** The client whose rights apply. Absent from older nodes, and for a node's own calls. */
+  /** The client whose rights apply. Absent for a node's own calls. */
   readonly by?: Author | undefined;
-  /** Absent for an anonymous client, and from older nodes. */
+  /** Absent for an anonymous client. */
   readonly login?: VerifiedLogin | undefined;
   /** See `Requester`. */
   readonly wantsNotice?: boolean | undefined;
@@ -387,7 +383,6 @@ export type MetaReply =
       readonly report: NodeReport;
       /** With a brief report: the packed liveness of each member, if both nodes have the same. */
       readonly liveness?: Uint8Array | undefined;
-      /** Absent from older nodes. */
       readonly brokenLinks?: readonly ReportedLinks[] | undefined;
       /** Absent if no router has recently reported to the node. */
       readonly routers?: readonly RememberedRouter[] | undefined;

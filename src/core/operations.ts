@@ -137,7 +137,7 @@ export type ClientResult =
       readonly tookMs: number;
       /** Warnings for stderr, such as fewer members than the replication factor. */
       readonly warnings: readonly string[];
-      /** The code of each warning. Absent if there is none, or if the node is older than 0.5.0. */
+      /** The code of each warning. Absent if there is none. */
       readonly warningCodes?: readonly string[] | undefined;
       /** `siblings` only: the context for the next write, if this one left no other sibling. */
       readonly context?: Uint8Array | undefined;

@@ -21,7 +21,7 @@ export interface PartitionSnapshot {
   readonly nowMs: number;
   /** The namespace's time to live for a put without one. */
   readonly defaultTtlMs: number | undefined;
-  /** A key without a version may have had a value until this time. Absent before release 0.9.0. */
+  /** A key without a version may have had a value until this time. */
   readonly purgedUntilMs?: number | undefined;
   /** In the order of the request's keys. */
   readonly entries: readonly KeyState[];

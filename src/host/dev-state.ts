@@ -19,7 +19,6 @@ export interface DevProcessView {
   readonly state: DevNodeState;
   readonly listen: string;
   readonly http: string;
-  /** Absent if an older release runs the cluster. */
   readonly redis?: string | undefined;
 }
 

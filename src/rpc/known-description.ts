@@ -50,7 +50,7 @@ export class KnownDescription {
   }
 }
 
-/** Leaves out what the caller already has. Releases up to 0.3.0 can restore only the tokens. */
+/** Leaves out what the caller already has. */
 export function* withoutKnownParts(
   view: DescribeView,
   { knownClusterId, knownEpoch, knownDigests }: DescribeRequest,

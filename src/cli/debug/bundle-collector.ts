@@ -8,7 +8,6 @@ import { observerGroups, type GossipView } from '../../core/views/gossip-views.j
 import { livenessAt } from '../../core/views/packed-liveness.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
-import { clusterLatency } from '../latency/fetch-latency.js';
 import { endpointOf } from '../member-endpoint.js';
 import type { MissingPart } from '../output/envelope.js';
 import { redactedJson } from './redacted-json.js';
@@ -62,7 +61,9 @@ export class BundleCollector {
       save('status.json', (node, ms) => node.status(ms)),
       ...Object.entries(CLUSTER_FILES).map(([file, query]) => save(file, query)),
       ...Object.entries(LATENCY_FILES).map(([file, sinceMs]) =>
-        this.#save(described.name, file, () => clusterLatency(client, { sinceMs })),
+        this.#save(described.name, file, () =>
+          client.askAny((node, ms) => node.latency({ sinceMs }, ms)),
+        ),
       ),
     ]);
     const heard = new Set(status?.nodes.flatMap(({ report }) => report?.nodeId ?? []));

@@ -235,7 +235,7 @@ export class ReadCache {
         if (!reply.row.retryable) this.#drop(entry.copies.get(variant));
         return reply;
       }
-      // Other modes have no etag, and neither have the replies of release 0.2.0.
+      // Other modes have no etag.
       if (reply.kind !== 'read' || reply.etag === undefined) {
         this.#uncached.add(request.namespace);
         return reply;

@@ -97,7 +97,6 @@ export interface LatencyFigures {
   readonly slowMissMs: number;
   readonly peers: readonly PeerFigures[];
   readonly remoteReplyMs: number;
-  /** These three are optional, because a program of 0.6.0 may build such figures. */
   readonly errors?: readonly ErrorCount[];
   readonly directOperations?: number | undefined;
   readonly indirect?: readonly { readonly reason: string; readonly operations: number }[];

@@ -189,10 +189,7 @@ export function stageRacks(
   return { ...state, staged: [...(state.staged ?? []), ...changes] };
 }
 
-/**
- * Returns `duringPlan` for a staging entry, but only while a plan runs: older releases reject the
- * field.
- */
+/** Returns `duringPlan` for a staging entry, but only while a plan runs: it raises the log's format. */
 export function duringPlanOf({ plan }: ClusterMetadata): { readonly duringPlan?: true } {
   return plan === undefined ? {} : { duringPlan: true };
 }

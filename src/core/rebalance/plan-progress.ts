@@ -1,7 +1,7 @@
 import type { PlanProgress, PlanReport } from './plan-views.js';
 import type { PlanView } from './topology-views.js';
 
-/** Returns a plan's progress. An older node gives none, so its reports are added up instead. */
+/** Returns a plan's progress. Until a node has measured it, the reports are added up instead. */
 export function planProgress(
   { id, progress }: Pick<PlanView, 'id' | 'progress'>,
   reports: readonly (PlanReport | undefined)[],

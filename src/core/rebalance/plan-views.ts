@@ -4,7 +4,7 @@ export interface PlanProgress {
   readonly share: number;
   readonly movedBytes: number;
   readonly totalBytes: number;
-  /** Present once the rate is known, unless the plan is paused or has stalled. Absent before 0.8.0. */
+  /** Present once the rate is known, unless the plan is paused or has stalled. */
   readonly leftMs?: number | undefined;
   readonly bytesPerSecond?: number | undefined;
 }
@@ -21,7 +21,7 @@ export interface PlanReport {
   readonly rangesDone: number;
   /** Bytes of keys and records that this node has moved for the plan. */
   readonly movedBytes: number;
-  /** The furthest progress that this node knows of. Older nodes omit it. */
+  /** The furthest progress that this node knows of. */
   readonly progress?: PlanProgress | undefined;
   /** What blocks progress, or empty. */
   readonly waitsFor: string;

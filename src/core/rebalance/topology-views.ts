@@ -17,7 +17,7 @@ export interface PlannedChangeView {
   readonly replication: Readonly<Record<string, number>>;
   /** The new home data centre of a serial namespace; absent to keep it. */
   readonly home?: string | undefined;
-  /** The node's new rack. The kind is then `rebalance`, because older clients reject new kinds. */
+  /** The node's new rack. The kind is then `rebalance`. */
   readonly rack?: string | undefined;
   /** A summary: `n4 joins`. */
   readonly text: string;
@@ -89,22 +89,17 @@ export interface PlanPreview {
   /** The ranges of the current ring, and those of which any part moves in any namespace. */
   readonly ranges: number;
   readonly movingRanges: number;
-  /**
-   * Ranges copied to a new owner. 0 if replicas are only removed or there is no data yet. Older
-   * nodes omit it.
-   */
+  /** Ranges copied to a new owner. 0 if replicas are only removed or there is no data yet. */
   readonly copiedRanges?: number | undefined;
   /** Estimated bytes to move, and the time that takes at the maximum rate. */
   readonly movedBytes: number;
   readonly movedMs: number;
-  /** Older nodes omit it. */
   readonly movedRecords?: number | undefined;
-  /** How long the whole plan takes. Absent if it copies nothing, and from older nodes. */
+  /** How long the whole plan takes. Absent if it copies nothing. */
   readonly estimate?: MoveEstimate | undefined;
-  /** Absent if no node that stays loses data, and from older nodes. */
+  /** Absent if no node that stays loses data. */
   readonly freed?: FreedSpace | undefined;
   readonly nodes: readonly PlanNodeView[];
-  /** Older nodes omit it. */
   readonly namespaces?: readonly PlanNamespaceView[] | undefined;
   readonly checks: readonly PlanCheck[];
 }
@@ -126,7 +121,6 @@ export interface PlanView {
   readonly driver: string;
   /** Time since the last progress according to the driver; 0 while paused. */
   readonly stalledMs: number;
-  /** Older nodes omit it. */
   readonly progress?: PlanProgress | undefined;
   /** Present if the plan has forgotten nodes, and therefore cannot be cancelled. */
   readonly isFinal?: boolean | undefined;

@@ -81,7 +81,7 @@ export interface RepairJobView {
   readonly node: string;
   /** The scope, as text. */
   readonly scope: string;
-  /** Present if the scope is limited to one namespace. Absent from older nodes. */
+  /** Present if the scope is limited to one namespace. */
   readonly namespace?: string | undefined;
   readonly state: RepairJobState;
   readonly startedAtMs: number;

@@ -68,7 +68,7 @@ export interface PageRequestBody extends Pick<ScanFilter, 'prefix' | 'tag'> {
   readonly content: 'values' | 'heads' | 'open';
   /**
    * With `values`: the slots in which heads are enough, also of sibling sets. The page still ends
-   * where a page of values would. A replica before 0.5.0 ignores this, and sends the values.
+   * where a page of values would.
    */
   readonly digestRuns?: readonly SlotRun[] | undefined;
   /** The replica may stop after this many live records. */
@@ -101,6 +101,6 @@ export interface PageReply {
   readonly until: Uint8Array;
   /** The pause that the replica wants before the next page, for the sake of its other clients. */
   readonly restMs: number;
-  /** The replica's expiry watermark. Release 0.2.0 sends its hybrid clock. */
+  /** The replica's expiry watermark. */
   readonly clockMs: number;
 }

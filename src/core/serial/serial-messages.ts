@@ -70,7 +70,7 @@ export interface PartitionState extends AcceptorState {
   readonly copies: readonly (Uint8Array | Version | undefined)[];
   /** The receipts that exist for the requested ids. */
   readonly receipts: readonly Receipt[];
-  /** The records in the requested range. Release 0.2.0 ignores the range. */
+  /** The records in the requested range. */
   readonly page?: PartitionPage | undefined;
 }
 

@@ -27,7 +27,7 @@ export interface EventView {
   readonly kind: (typeof EVENT_KINDS)[number];
   readonly severity: 'info' | 'warn' | 'bad';
   readonly message: string;
-  /** An `EventReason`. Later releases may add reasons, and those before 0.5.0 send none. */
+  /** An `EventReason`. Later releases may add reasons. */
   readonly reason?: string | undefined;
   /** The peer that a gossip event is about. */
   readonly subject?: string | undefined;
@@ -45,8 +45,8 @@ export type PeerEvent = Required<Pick<NewEvent, 'severity' | 'message' | 'reason
 export interface EventsQuery {
   readonly limit: number;
   /**
-   * Replaces `limit`, except on older nodes. The newest event of all is always included, so that a
-   * reader can continue from it.
+   * Replaces `limit`. The newest event of all is always included, so that a reader can continue
+   * from it.
    */
   readonly selection?: EventSelection | undefined;
 }
@@ -73,7 +73,6 @@ export interface WatchTick {
   readonly status: StatusView;
   readonly ring: RingView;
   readonly gossip: GossipView;
-  /** Absent before 0.4.0. */
   readonly activity?: GossipActivity | undefined;
   /** Events since the previous tick. */
   readonly events: readonly EventView[];

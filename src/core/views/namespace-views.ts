@@ -17,7 +17,7 @@ export interface NamespacesView {
   readonly cluster: string;
   readonly epoch: number;
   readonly namespaces: readonly NamespaceView[];
-  /** The grace period of a namespace without its own. Absent before 0.9.0. */
+  /** The grace period of a namespace without its own. */
   readonly graceMs?: number | undefined;
 }
 

@@ -2,7 +2,7 @@
 export interface SettingsCall {
   readonly values: Readonly<Record<string, string>>;
   readonly dryRun: boolean;
-  /** Allows the early purge, and gives up the way back to release 0.8.0. */
+  /** Allows the early purge, and raises the metadata format for good. */
   readonly finishesUpgrade?: boolean | undefined;
 }
 

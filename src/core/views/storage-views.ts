@@ -16,7 +16,6 @@ export interface StorageView {
   /** Why the node is read-only, or empty. */
   readonly writesRefused: string;
   readonly jobs: readonly StorageJobView[];
-  /** Absent before 0.8.0. */
   readonly cleanups?: CleanupsView | undefined;
   /** Set only while the node is recovering from an accepted data loss. */
   readonly recovery?: RecoveryReport | undefined;
@@ -25,7 +24,7 @@ export interface StorageView {
 /** The jobs by which a node is giving space back. */
 export interface CleanupsView {
   readonly rows: readonly JobView[];
-  /** The last job of each kind, if it has ended since the node started. Empty before 0.9.0. */
+  /** The last job of each kind, if it has ended since the node started. */
   readonly ended: readonly JobView[];
   /** The part of the log's garbage that they will free. */
   readonly garbageBytes: number;
@@ -46,9 +45,9 @@ export interface ShardView {
   readonly writeAmplification?: number | undefined;
   /** Share of records that are tombstones. Undefined until both are counted. */
   readonly tombstoneShare?: number | undefined;
-  /** Absent while they are being counted, and before 0.9.0. */
+  /** Absent while they are being counted. */
   readonly tombstones?: TombstoneUsage | undefined;
-  /** The stored size of the records over `loadBytes`. Absent from older nodes. */
+  /** The stored size of the records over `loadBytes`. */
   readonly compressionRatio?: number | undefined;
   readonly sequence: number;
   readonly gridComplete: boolean;
@@ -151,13 +150,13 @@ export interface NamespaceTombstones {
   readonly tombstones: number;
   /** False while the node is still counting, if `tombstones` is only a lower bound. */
   readonly isCounted: boolean;
-  /** As in `TombstoneUsage`. Absent while they are being counted, and before 0.9.0. */
+  /** As in `TombstoneUsage`. Absent while they are being counted. */
   readonly expired?: number | undefined;
   readonly deletes?: number | undefined;
   readonly bytes?: number | undefined;
   /** Timestamp of the oldest tombstone that a short search found, if any. */
   readonly oldestMs?: number | undefined;
-  /** Its grace period, and the age at which its expired values go if that differs. Since 0.9.0. */
+  /** Its grace period, and the age at which its expired values go if that differs. */
   readonly graceMs?: number | undefined;
   readonly expiredAgeMs?: number | undefined;
   /** Slots that the node owns, and how many have a purge watermark of 0. */

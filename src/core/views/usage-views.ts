@@ -9,7 +9,7 @@ export interface NamespaceUsage {
   readonly bytes: number;
   /** What its change feed takes, on all nodes together in a cluster's view. Absent if it is off. */
   readonly feedBytes?: number | undefined;
-  /** Absent while they are being counted, and before 0.9.0. */
+  /** Absent while they are being counted. */
   readonly tombstones?: TombstoneUsage | undefined;
 }
 

@@ -16,7 +16,7 @@ import { utf8Encode } from '../../stdx/bytes.js';
 import { Semaphore } from '../../stdx/semaphore.js';
 import type { SeenStart } from './peer-memory.js';
 
-/** Name of the file in the data directory. Release 0.3.0 ignores it. */
+/** Name of the file in the data directory. */
 export const STARTS_FILE = 'starts.json';
 const STARTS_MAX = 16;
 /**

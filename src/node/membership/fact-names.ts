@@ -19,7 +19,7 @@ export const FACT = {
   disk: 'disk',
   /**
    * `failed` while the node cannot write its metadata log or apply epochs, and `ok` after a stall
-   * has ended. Absent before, and in older releases.
+   * has ended. Absent before.
    */
   log: 'log',
   /** `full` while the node rejects writes for lack of disk space, then `free`; absent until then. */

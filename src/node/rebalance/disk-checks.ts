@@ -17,16 +17,13 @@ type DiskReports = ReadonlyMap<
 
 /** The share of a disk's free space that a plan must leave unused. */
 const FREE_SHARE = 0.2;
-/**
- * The check name used for warnings, because it is the only one that older clients treat as
- * non-blocking.
- */
+/** The check name used for warnings. */
 const WARNS = 'nodes';
 
 /**
  * Checks that the moved data fits on the disks of the nodes that gain ranges. The check assumes
  * that all data is in `default`. If a disk would overflow only when another namespace holds the
- * data, it warns without blocking, because released versions accept such a plan.
+ * data, it warns without blocking.
  */
 export function* diskChecks(
   view: ClusterView,

@@ -55,9 +55,9 @@ export function isForgotten(state: ClusterMetadata, { nodeIds }: ChangeOf<'forge
 }
 
 /**
- * Refuses to cancel a plan that an older release has moved to `write-both` without making it
- * final. Its nodes may have acknowledged writes without the forgotten owners. The log cannot
- * refuse this entry, because older logs contain it.
+ * Refuses to cancel a stored plan that reached `write-both` without becoming final. Its nodes may
+ * have acknowledged writes without the forgotten owners. The log cannot refuse this entry, because
+ * older logs contain it.
  * @throws KvError KV_PLAN_REFUSED
  */
 export function refuseLossyCancel(state: ClusterMetadata): void {

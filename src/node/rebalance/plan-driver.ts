@@ -118,8 +118,8 @@ export class PlanDriver {
       return;
     }
     try {
-      // An older release enters `write-both` without forgetting the nodes. Until the log has done
-      // so, the ranges that lost their quorum stay unavailable.
+      // A stored plan may have reached `write-both` without forgetting the nodes. Until the log has
+      // done so, the ranges that lost their quorum stay unavailable.
       const overdue = plan.step === 'prepare' ? undefined : forgetEntry(view, plan);
       if (overdue !== undefined) {
         await this.#proposeStep(plan, overdue);
@@ -344,10 +344,7 @@ function forgetEntry(
   return { kind: 'forget', plan: plan.id, nodeIds };
 }
 
-/**
- * Whether a node has no hints. Its report is trusted only after it has counted its hints since
- * startup. Older releases do not report that, and are always trusted.
- */
+/** Whether a node has no hints. Its report is trusted only after it has counted its hints since startup. */
 function keepsNoHints(report: DriverReport | undefined): boolean {
   if (report === undefined || report.hintsRecovered === false) return false;
   return (report.unlisted?.hints ?? 0) === 0 && report.hints.every(({ count }) => count === 0);

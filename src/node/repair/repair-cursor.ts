@@ -65,8 +65,8 @@ export function groupsLeft(
 }
 
 /**
- * Hashes a plan. A short plan gets the same hash as in release 0.2.0, so that a job started by that
- * release resumes.
+ * Hashes a plan. A stored job resumes only if its plan has the same hash, so that of a short plan
+ * must not change.
  */
 function planName(groups: readonly RepairGroup[]): string {
   const isShort = groups.length <= GROUPS_AT_ONCE;

@@ -74,9 +74,8 @@ async function createCluster({
 }
 
 /**
- * Joins the cluster. It retries without a time limit in three cases: older releases are running a
- * plan and stage no join meanwhile, a silent member has this node's name, or the voters have no
- * majority.
+ * Joins the cluster. It retries without a time limit in three cases: the members cannot stage a
+ * join now, a silent member has this node's name, or the voters have no majority.
  */
 async function joinWhenAdmitted(parts: EnterParts): Promise<string> {
   const { clock, log } = parts.env;

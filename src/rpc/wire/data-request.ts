@@ -106,8 +106,7 @@ export function readDataRequest(reader: ProtoReader): NumberedRequest<DataReques
 }
 
 function kindOf(request: DataRequest): number {
-  // Encode a discard as a repair without a record. Older nodes reject that, whereas an unknown kind
-  // would close the connection.
+  // A discard is a repair without a record.
   if (request.kind === 'discard') return REPAIR;
   if (request.kind === 'assign') return ASSIGN;
   if (request.kind === 'serial') return SERIAL;

@@ -50,7 +50,7 @@ const REPLY_KINDS = [
 ] as const;
 /** Added to the tag of a request in a unanimous ballot. */
 const UNANIMOUS = 0x80;
-/** Ends the ids of a prepare that only deletes. An older node finds no receipt for it. */
+/** Ends the ids of a prepare that only deletes. */
 const ONLY_DELETES = new Uint8Array(0);
 const COPY = { none: 0, record: 1, version: 2 } as const;
 

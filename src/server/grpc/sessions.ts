@@ -26,8 +26,7 @@ interface Place extends Linked<Place> {
 /**
  * The open client sessions of a node or router. At the limit, the longest idle one is dismissed to
  * make room. Its client closes it, because only the client knows that no operation is on its way.
- * Releases up to 0.3.0 keep theirs, and would redial at once if it were closed. So dismissed sessions
- * are still served, up to twice the limit in all.
+ * Until then a dismissed session is still served, up to twice the limit in all.
  */
 export class Sessions {
   readonly #env: DataServiceEnv & ListenerEnv;

@@ -86,7 +86,7 @@ export function putOldest(
   );
 }
 
-/** Returns undefined for an oldest entry of release 0.5.0. */
+/** Returns undefined for an oldest entry that was stored without the size. */
 export function inheritedBytesOf({ notes }: StoredEntry): number | undefined {
   return notes.length === 0 ? undefined : readU48be(notes, 0);
 }

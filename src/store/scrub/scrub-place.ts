@@ -43,8 +43,8 @@ export function placeOperations(place: ScrubPlace, log: LogPlace): readonly Batc
 }
 
 /**
- * Reads the positions saved by an earlier run. Returns undefined if they are missing or damaged.
- * Release 0.2.0 saves none for the log, which its unfinished pass must therefore read whole.
+ * Reads the positions saved by an earlier run. Returns undefined if they are missing or damaged. A
+ * pass that was saved without one for the log reads the log whole.
  */
 export async function readPlaces(
   store: Store,
