@@ -21,7 +21,8 @@ COPY --from=build /opt/kv /opt/kv
 RUN ln -s /opt/kv/bin/run.js /usr/local/bin/kv && install -d -o 1000 -g 1000 -m 0750 /data
 # A number, so that Kubernetes can verify that it is not root.
 USER 1000:1000
-# [::] accepts IPv4 too, also on a kernel without IPv6.
+# [::] accepts IPv4 too, also on a kernel without IPv6. A node or router that listens there needs a
+# certificate, or else KV_INSECURE=true.
 ENV KV_NODE_DATA_DIR=/data KV_NODE_LISTEN=[::]:7400 KV_ROUTER_LISTEN=[::]:7400
 VOLUME /data
 # Clients, peers, and HTTP for metrics and probes.

@@ -1,7 +1,5 @@
-# Three nodes and a router on one machine, without TLS, so their ports are published only on loopback.
-#
-#     docker build -t kv -f deploy/Dockerfile .
-#     docker compose -f deploy/compose.yaml up --wait
+# Three nodes and a router on one machine, with TLS and logins. Each needs its certificate in
+# /data/tls: see docs/operating/deployment.md. To run without TLS, add compose.insecure.yaml.
 name: kv
 
 x-node: &node
@@ -52,11 +50,12 @@ services:
     command: [kv, router]
     environment:
       KV_ROUTER_JOIN: n1:7400,n2:7400,n3:7400
+      KV_ROUTER_TLS_DIR: /data/tls
     mem_limit: 1g
     # Covers the longest drain delay. A router exits within 5 s after its own.
     stop_grace_period: 5m20s
     ports: ['127.0.0.1:7500:7400']
-    # It stores nothing. Without this, Docker would create a volume for it.
-    tmpfs: [/tmp, /data]
+    # It holds only the certificate.
+    volumes: ['router:/data']
 
-volumes: { n1: {}, n2: {}, n3: {} }
+volumes: { n1: {}, n2: {}, n3: {}, router: {} }

@@ -3,7 +3,7 @@ import { ROUTER_PREFIX, variableOf } from '../server/settings/node-settings.js';
 import { nearest } from '../stdx/nearest.js';
 import { readVariable, type Variables } from '../stdx/variables.js';
 
-/** Environment variables that commands read, other than those of `kv node start` and `kv router`. */
+/** Environment variables that commands read, other than those with the prefix of a node or router. */
 export const CLI_VARIABLES: readonly string[] = [
   'KV_ENDPOINTS',
   'KV_CONTEXT',
@@ -21,6 +21,7 @@ export const CLI_VARIABLES: readonly string[] = [
   'KV_S3_ENDPOINT',
   'KV_S3_ADDRESSING',
   'KV_BACKUP_KEY_FILE',
+  'KV_INSECURE',
   'KV_NO_COLOR',
   'KV_DEBUG',
 ];

@@ -12,6 +12,8 @@ export default class RouterCommand extends BaseCommand {
 
 It is ready once a node has answered, and keeps trying until then. /readyz and the gRPC health check show that.
 
+To listen beyond loopback, it needs a certificate and refuses clients without a login, unless you pass --insecure.
+
 Each setting can be a flag, an environment variable (such as KV_ROUTER_JOIN) or a key in the --config TOML file. Flags override variables, and variables override the file.
 
 SIGTERM or SIGINT fails the health checks, waits for --drain-delay, moves the clients and stops; a second signal stops it immediately. SIGHUP reloads the certificate and the log level.`;

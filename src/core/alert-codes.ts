@@ -394,7 +394,7 @@ export const ALERTS = {
     degrades: 'never',
   },
   KV_OPEN_ACCESS: {
-    means: 'A node listens on the network, and the cluster does not require TLS and a login.',
+    means: 'A node runs with --insecure beyond loopback, and the cluster requires no login.',
     next: 'Install certificates and change the security stage to required, or keep the nodes behind a firewall.',
     degrades: 'if-bad',
   },

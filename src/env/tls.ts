@@ -50,6 +50,8 @@ export interface LinkOptions {
 
 /** A node's certificates, and the connections that depend on them. */
 export interface NodeTls {
+  /** The addresses of the listeners that must never serve a caller without a login. */
+  readonly guarded: readonly string[];
   /**
    * Call before `Transport.start`.
    * @throws KvError KV_CONFIG_INVALID if the certificate is for another cluster

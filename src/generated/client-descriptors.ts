@@ -1543,6 +1543,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"router_dc","number":21,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":3,"jsonName":"routerDc","proto3Optional":true},
             {"name":"parts","number":22,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.DescribedParts","oneofIndex":4,"jsonName":"parts","proto3Optional":true},
             {"name":"restoring","number":23,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":5,"jsonName":"restoring","proto3Optional":true},
+            {"name":"stage","number":24,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":6,"jsonName":"stage","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_formats"},
@@ -1551,6 +1552,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"_router_dc"},
             {"name":"_parts"},
             {"name":"_restoring"},
+            {"name":"_stage"},
           ],
         },
         {
@@ -2090,6 +2092,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"authorities","number":4,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.SecurityReport.Authority","jsonName":"authorities"},
             {"name":"load_error","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"loadError"},
             {"name":"exposed","number":6,"label":"LABEL_REPEATED","type":"TYPE_STRING","jsonName":"exposed"},
+            {"name":"is_guarded","number":22,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":2,"jsonName":"isGuarded","proto3Optional":true},
             {"name":"client_connections","number":7,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"clientConnections"},
             {"name":"anonymous_connections","number":8,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"anonymousConnections"},
             {"name":"anonymous_clients","number":9,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.SecurityReport.AnonymousClient","jsonName":"anonymousClients"},
@@ -2148,6 +2151,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
           oneofDecl: [
             {"name":"_certificate_fault"},
             {"name":"_certificate"},
+            {"name":"_is_guarded"},
           ],
         },
         {

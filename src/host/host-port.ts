@@ -30,9 +30,10 @@ export function parsePort(text: string): number | undefined {
   return /^\d{1,5}$/.test(text) && port <= 65_535 ? port : undefined;
 }
 
-/** Whether only this machine can reach a host. */
+/** Whether only this machine can reach a host. No name but `localhost` counts, whatever it resolves to. */
 export function isLoopback(host: string): boolean {
-  return host === 'localhost' || host === '::1' || (isIPv4(host) && host.startsWith('127.'));
+  const name = normalised(host);
+  return name === 'localhost' || name === '[::1]' || (isIPv4(name) && name.startsWith('127.'));
 }
 
 /**
@@ -40,9 +41,13 @@ export function isLoopback(host: string): boolean {
  * reached at it.
  */
 export function isWildcard(host: string): boolean {
+  return WILDCARDS.has(normalised(host));
+}
+
+/** Returns the one spelling that a URL has for a host, or an empty string if it is not a host. */
+function normalised(host: string): string {
   const url = `http://${formatAddress({ host, port: 0 })}`;
-  // URL parsing normalises the address.
-  return URL.canParse(url) && WILDCARDS.has(new URL(url).hostname);
+  return URL.canParse(url) && !/[@#?\\]/.test(host) ? new URL(url).hostname : '';
 }
 
 /**

@@ -526,7 +526,8 @@ export class KvNode {
   }
 
   #followMetadata(metadata: ClusterMetadata): void {
-    this.#cluster.peerSecurity.followMetadata();
+    const refusal = this.#cluster.peerSecurity.followMetadata();
+    if (refusal !== undefined) this.#end(refusal);
     this.readiness.setMaintained(metadata.maintenance?.includes(this.nodeId) === true);
     const restore = unfinishedByNode(metadata);
     this.readiness.setRestoring(restore && awaitedText(restore, metadata.members));

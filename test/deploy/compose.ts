@@ -2,8 +2,8 @@ import { chownSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { parse } from 'yaml';
 import { textOf } from '../support/docs/pages.js';
-import { endOf, type Variables } from './sandbox.js';
-import type { Member, Site } from './site.js';
+import { endOf, outputOf, type Variables } from './sandbox.js';
+import { commandsOf, type Member, type Site } from './site.js';
 
 /** The keys that the test acts on. The schema check covers their types. */
 interface Service {
@@ -18,13 +18,36 @@ interface Service {
 
 export const COMPOSE_FILE = 'deploy/compose.yaml';
 
-export const { services: SERVICES } = parse(textOf(COMPOSE_FILE), { merge: true }) as {
-  readonly services: Readonly<Record<string, Service>>;
-};
+export const INSECURE_FILE = 'deploy/compose.insecure.yaml';
 
-/** Returns the containers of the Compose file: three nodes, and then the router. */
-export function composeMembers(site: Site): readonly Member[] {
+function servicesIn(file: string): Readonly<Record<string, Service>> {
+  return (parse(textOf(file), { merge: true }) as { services: Record<string, Service> }).services;
+}
+
+export const SERVICES = servicesIn(COMPOSE_FILE);
+
+interface Container extends Member {
+  /** Runs a script once, with the service's volumes, and with `readable` mounted too. */
+  once(script: string, readable: Variables): Promise<string>;
+}
+
+/** Returns the containers once the manual's commands have installed their certificates. */
+export async function securedMembers(site: Site): Promise<readonly Member[]> {
+  const members = composeMembers(site);
+  const calls = site.directory(0o755);
+  // Records the input and the command of each `docker compose run --rm -T SERVICE COMMAND`.
+  const docker = `docker() { [ "$2" != run ] || { cat >/tmp/$5.in; echo "\${*:6}" >/tmp/$5.sh; }; }`;
+  const manual = commandsOf('docs/operating/deployment.md#the-image-and-compose').split('\n');
+  await site.shell([docker, ...manual.slice(0, -1)].join('\n'), { '/tmp': calls });
+  for (const [at, name] of Object.keys(SERVICES).entries())
+    await members[at]!.once(`sh /mnt/${name}.sh </mnt/${name}.in`, { '/mnt': calls });
+  return members;
+}
+
+/** Returns the containers of the Compose file, or of both files: three nodes, and then the router. */
+export function composeMembers(site: Site, { isInsecure = false } = {}): readonly Container[] {
   const { image } = site;
+  const overrides = isInsecure ? servicesIn(INSECURE_FILE) : {};
   const volumes = new Map<string, string>();
   /** A new volume gets the owner and mode of the image's directory. */
   const mount = (text: string): readonly [string, string] => {
@@ -37,9 +60,11 @@ export function composeMembers(site: Site): readonly Member[] {
   };
   return Object.entries(SERVICES).map(([name, service]) => {
     let address = '';
-    const run = (command: readonly string[]) =>
+    const env = { ...image.env, ...service.environment, ...overrides[name]?.environment };
+    const run = (command: readonly string[], readable: Variables = {}) =>
       site.run(command, {
-        env: listeningOn(address, { ...image.env, ...service.environment }),
+        env: listeningOn(address, env),
+        readable,
         user: image.user,
         hostname: service.hostname,
         writable: Object.fromEntries([
@@ -52,6 +77,7 @@ export function composeMembers(site: Site): readonly Member[] {
         address = site.network.publish(name);
         return run([...image.entrypoint, ...(service.command ?? image.command)]);
       },
+      once: (script, readable) => outputOf(run(['sh', '-c', script], readable)),
       isReady: async () => (await endOf(run(image.healthCheck))).code === 0,
     };
   });

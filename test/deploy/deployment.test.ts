@@ -4,7 +4,13 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { PACKAGE_FILE } from '../support/processes/installed-kv.js';
 import { Stage } from '../support/processes/stage.js';
 import { ROOT } from '../support/processes/staged-process.js';
-import { COMPOSE_FILE, composeMembers, SERVICES } from './compose.js';
+import {
+  COMPOSE_FILE,
+  composeMembers,
+  INSECURE_FILE,
+  securedMembers,
+  SERVICES,
+} from './compose.js';
 import { buildImage, buildsParent, type Image } from './image.js';
 import { endOf, mainPid, outputOf } from './sandbox.js';
 import { expectCluster, expectRouter, Site, stop } from './site.js';
@@ -55,7 +61,8 @@ describe('the image', () => {
     const writable = { '/data': site.directory(0o777), '/tmp': site.directory(0o1777) };
     const run = (command: readonly string[]) =>
       site.run(command, { env, user: image.user, writable });
-    await run(image.command).line(/serving clients on/);
+    expect(await endOf(run(image.command))).toMatchObject({ code: 78 });
+    await run(['env', 'KV_INSECURE=true', ...image.command]).line(/serving clients on/);
     expect(await site.shell("kv put k v -q -e '[::1]:7400'; kv get k -e 127.0.0.1:7400")).toBe('v');
     const turnOff = 'echo 1 >/proc/sys/net/ipv6/conf/all/disable_ipv6';
     await outputOf(site.network.run(['sh', '-c', turnOff]));
@@ -71,7 +78,7 @@ describe('the image', () => {
       await outputOf(stage.run(['tar', 'xzf', PACKAGE_FILE], { cwd: builds.dir }));
 
       site = await Site.create(stage, await buildImage(builds, release));
-      const [n1] = composeMembers(site);
+      const [n1] = composeMembers(site, { isInsecure: true });
       const waiting = n1?.start();
       if (waiting === undefined) throw new Error('the Compose file has no service');
       await waiting.line(/waiting for/);
@@ -85,22 +92,28 @@ describe('the image', () => {
 describe('the Compose file', () => {
   it('matches the schema, and publishes the client ports only on loopback', async () => {
     const schema = ['--builtin-schema', 'vendor.compose-spec'];
-    await outputOf(stage.run([tool('check-jsonschema'), ...schema, COMPOSE_FILE]));
+    await outputOf(stage.run([tool('check-jsonschema'), ...schema, COMPOSE_FILE, INSECURE_FILE]));
     const ports = Object.values(SERVICES).flatMap((service) => service.ports);
     expect(new Set(ports).size).toBe(4);
     for (const port of ports) expect(port).toMatch(/^127\.0\.0\.1:\d+:7400$/);
   });
 
-  it('forms a cluster that survives the restart of a container, and a router for it', async () => {
-    const members = composeMembers(site);
-    const router = members[3]!;
-    const started = router.start();
-    await started.line(/not ready/);
-    expect(await router.isReady()).toBe(false);
-    await expectCluster(site, members.slice(0, 3), 'n1:7400,n2:7400,n3:7400');
-    expect(await router.isReady()).toBe(true);
-    await expectRouter(site, started, '-e router:7400');
-  });
+  it.for(['secure', 'insecure'])(
+    'forms a cluster that survives a restart, and a router for it: %s',
+    async (kind) => {
+      const isInsecure = kind === 'insecure';
+      const members = isInsecure
+        ? composeMembers(site, { isInsecure })
+        : await securedMembers(site);
+      const router = members[3]!;
+      const started = router.start();
+      await started.line(/not ready/);
+      expect(await router.isReady()).toBe(false);
+      await expectCluster(site, members.slice(0, 3), 'n1:7400,n2:7400,n3:7400');
+      expect(await router.isReady()).toBe(true);
+      await expectRouter(site, started, `-e router:7400 ${isInsecure ? '' : '--context prod'}`);
+    },
+  );
 });
 
 describe('the systemd unit', () => {

@@ -19,7 +19,7 @@ export function startAgain(
   { dataDir, file }: { readonly dataDir: string; readonly file: string | undefined },
 ): string {
   const given = Object.entries(settings).filter(([name]) => !FIRST_ONLY.has(name));
-  const flags = given.filter(([, { origin }]) => isFlag(origin) || origin.startsWith('KV_NODE_'));
+  const flags = given.filter(([, { origin }]) => /^(--|KV_NODE_|KV_INSECURE$)/.test(origin));
   const words = [
     ...(file === undefined ? [] : ['--config', file]),
     // The default directory depends on the node name and working directory, so make it explicit.
@@ -30,8 +30,4 @@ export function startAgain(
     }),
   ];
   return ['kv node start', ...words.map(shellQuote)].join(' ');
-}
-
-function isFlag(origin: string): boolean {
-  return origin.startsWith('--');
 }

@@ -21,6 +21,8 @@ A node that joins a cluster with data waits until \`kv node join\` admits it, un
 
 To bring back a lost cluster, start each of its nodes under its old name with --restore and an empty directory. The nodes form a new cluster, which accepts clients once all of them are restored. Later starts ignore the flag.
 
+To listen beyond loopback, a node needs a certificate and a cluster that requires logins, or else --insecure.
+
 Each setting can be a flag, an environment variable (such as KV_NODE_NAME) or a key in the --config TOML file. Flags override variables, and variables override the file.
 
 SIGTERM or SIGINT drains and stops the node; a second signal stops it immediately. SIGHUP reloads the log level.`;
@@ -29,7 +31,7 @@ SIGTERM or SIGINT drains and stops the node; a second signal stops it immediatel
     '<%= config.bin %> <%= command.id %> --init --initial-nodes 3 --name n1 --listen 127.0.0.1:7401 --data-dir ./n1',
     '<%= config.bin %> <%= command.id %> --join 127.0.0.1:7401 --name n2 --listen 127.0.0.1:7402 --data-dir ./n2',
     '<%= config.bin %> <%= command.id %> --join 127.0.0.1:7401 --commit --name n4 --listen 127.0.0.1:7404 --data-dir ./n4',
-    '<%= config.bin %> <%= command.id %> --init --join n1:7400,n2:7400,n3:7400 --initial-nodes 3 --name n1 --listen 0.0.0.0:7400 --advertise n1',
+    '<%= config.bin %> <%= command.id %> --init --join n1:7400,n2:7400,n3:7400 --initial-nodes 3 --name n1 --listen 0.0.0.0:7400 --advertise n1 --tls-dir /etc/kv/tls',
     '<%= config.bin %> <%= command.id %> --name n7 --restore s3://backups/prod --backup 20260301-020000-9f3a --join 10.0.0.1:7400',
     '<%= config.bin %> <%= command.id %> --config /etc/kv/n1.toml',
   ];

@@ -20,7 +20,7 @@ export default class SecurityStageChange extends ClientCommand {
 
   static override readonly description = `At off, nodes talk to each other in plain. At optional, they use TLS, and clients may. At required, every connection needs TLS and every client a login.
 
-Connect over TLS as an admin. Before each step forward, every node dials the others over TLS, or a sample of them in a large cluster; if one fails, the step is not taken. From off, required passes through optional. Go back one stage at a time.`;
+Connect over TLS as an admin. Before each step forward, every node dials the others over TLS, or a sample of them in a large cluster; if one fails, the step is not taken. From off, required passes through optional. Go back one stage at a time. Before you leave required, restart each node that listens beyond loopback with --insecure.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> optional',

@@ -6,7 +6,7 @@ export interface AuthorityReport extends Validity {
   readonly name: string;
   /** SHA-256, as OpenSSL prints it. */
   readonly fingerprint: string;
-  /** Stays the same when an authority is renewed with its key. Absent from older nodes. */
+  /** Stays the same when an authority is renewed with its key. */
   readonly keyId?: string | undefined;
   /** Inbound connections with a certificate from this authority. */
   readonly connections: number;
@@ -37,6 +37,8 @@ export interface TlsReport {
   readonly loadError: string;
   /** The listeners that other machines can reach. */
   readonly exposed: readonly string[];
+  /** Whether the node runs only at stage `required`: it listens beyond loopback without `--insecure`. */
+  readonly isGuarded?: boolean | undefined;
   readonly clientConnections: number;
   readonly anonymousConnections: number;
   /** The hosts with the most anonymous connections. */

@@ -29,6 +29,8 @@ export interface DescribeView {
   readonly routerDc?: string | undefined;
   /** Set while a restore by node is unfinished. Absent before release 0.7.0. */
   readonly restoring?: boolean | undefined;
+  /** The security stage, so that a new node can decline to join an open cluster. */
+  readonly stage?: string | undefined;
 }
 
 /** The formats that decide which versions of kv a node can work with. */

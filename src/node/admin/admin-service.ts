@@ -15,6 +15,7 @@ import { refuseOlderRelease } from '../../core/releases.js';
 import type { RepairResult, RepairCall } from '../../core/repair/repair-views.js';
 import { afterMoves } from '../../core/ring/rebalance.js';
 import { tokenOf } from '../../core/ring/token.js';
+import { stageOf } from '../../core/security/security-state.js';
 import {
   hasSameGossip,
   type DescribedNode,
@@ -165,6 +166,7 @@ export class AdminService {
         metadataInUse: metadata.minFormat,
         data: this.upkeep.dataFormat(),
       },
+      stage: stageOf(metadata),
       ...(unfinishedByNode(metadata) && { restoring: true }),
     };
   }

@@ -13,6 +13,7 @@ import {
 } from '../../server/metrics/http-server.js';
 import type { PrometheusMetrics } from '../../server/metrics/prometheus-metrics.js';
 import type { RedisPort } from '../../server/redis/redis-port.js';
+import { guardedPorts } from '../../server/settings/server-config.js';
 import type { Inbound } from '../../server/tls/tls-inbound.js';
 import { LevelDisk } from '../../store/io/api.js';
 import { StarvationGate } from '../admission/starvation-gate.js';
@@ -165,6 +166,7 @@ export async function loadTls(
     isExplicit: config.tlsDir !== undefined,
     name: known?.name ?? config.name ?? config.defaultName,
     cluster: known === undefined && config.init ? config.clusterName : undefined,
+    guarded: guardedPorts(config),
   };
   return new PortSecurity(settings, env);
 }

@@ -14,7 +14,12 @@ import { readRestoreNote } from '../backup/restore-note.js';
 import { readIdentity } from '../identity/identity-file.js';
 import { closeFolders } from '../security/io/private-folders.js';
 import { abandonCompaction, withoutCompaction } from './bounded-stop.js';
-import { namedTilde, nodeConfig, type NodeConfig } from './config/node-config.js';
+import {
+  namedTilde,
+  nodeConfig,
+  requireCertificate,
+  type NodeConfig,
+} from './config/node-config.js';
 import { isRevocation } from './seeds.js';
 import { standBy } from './standby.js';
 import { startNode, type RunningNode } from './start-node.js';
@@ -46,6 +51,7 @@ export async function runNode(options: RunOptions): Promise<DaemonEnd> {
   tuneHeap();
   const settings = options.settings();
   const config = nodeConfig(settings);
+  requireCertificate(config);
   const known = await readIdentity(new LevelDisk(config.dataDir));
   const { confirmLoss, acceptRollback } = options;
   if (confirmLoss !== undefined && known === undefined)

@@ -1,6 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { HandshakeError } from '../../core/security/handshake-error.js';
+import { SECURITY_STAGES, type SecurityStage } from '../../core/security/security-state.js';
 import { clustersText, type DescribeView } from '../../core/views/describe-views.js';
 import type { NodeEnv } from '../../env/env.js';
 import { pause } from '../../env/pause.js';
@@ -16,6 +17,7 @@ export interface FoundCluster {
   readonly clusterId: string;
   /** Peer addresses of its live members, starting with the node that replied. */
   readonly seeds: readonly PeerAddress[];
+  readonly stage?: SecurityStage | undefined;
   /** Why there are no seeds, if a certificate is the reason. */
   readonly refusal?: KvError | undefined;
 }
@@ -159,6 +161,7 @@ function foundIn(view: DescribeView): FoundCluster {
   const others = members.filter((node) => node.nodeId !== view.nodeId);
   return {
     clusterId: view.clusterId,
+    stage: SECURITY_STAGES.find((one) => one === view.stage),
     seeds: [...own, ...others].map(({ nodeId, addressHost: host, peerPort: port }) => ({
       nodeId,
       host,

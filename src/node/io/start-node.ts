@@ -1,5 +1,6 @@
 import { asKvError, KvError } from '../../core/errors.js';
 import { memberOf } from '../../core/metadata/member-of.js';
+import { refuseStage } from '../../core/security/open-ports.js';
 import { stageOf } from '../../core/security/security-state.js';
 import { openNotice, stepsText } from '../../core/security/security-summary.js';
 import { NEW_CLUSTER_SETTINGS } from '../../core/settings.js';
@@ -46,7 +47,7 @@ import { findPeers } from './peer-finder.js';
 import { readyFacts, type ReadyFacts } from './ready-facts.js';
 import { advertisedListener, ListenerGossip } from './redis/listener-gossip.js';
 import { restoredIdentity, watchRivals } from './restore-node.js';
-import { checkJoin, findCluster, type SeedEnv } from './seeds.js';
+import { checkJoin, findCluster, type FoundCluster, type SeedEnv } from './seeds.js';
 import { SystemProbe } from './system-probe.js';
 import { reportWaiting, type WaitingOptions } from './waiting-node.js';
 
@@ -337,11 +338,18 @@ async function intentOf(
   if (known !== undefined)
     return { kind: 'join', ...(await checkJoin(others, { own, ...known }, env)) };
   // A node that was told to restore never founds an empty cluster.
-  if (!init || restore !== undefined) return { kind: 'join', ...(await findCluster(join, env)) };
+  if (!init || restore !== undefined) return joinIntent(await findCluster(join, env), tls);
   const start = { own, founders: foundersOf(join) };
   parts.setStartingError(waitsToBegin(start));
   const cluster = await beginOrJoin(start, others, env);
-  return cluster === undefined ? begin : { kind: 'join', ...cluster };
+  return cluster === undefined ? begin : joinIntent(cluster, tls);
+}
+
+/** Refuses before the join, which would leave a member that cannot run. @throws KvError */
+function joinIntent({ stage, ...cluster }: FoundCluster, tls: PortSecurity): NodeIntent {
+  const refusal = stage && refuseStage(tls.guarded, stage);
+  if (refusal !== undefined) throw refusal;
+  return { kind: 'join', ...cluster };
 }
 
 function warnOfOpenPorts(node: KvNode, tls: PortSecurity, log: PinoLogger): void {

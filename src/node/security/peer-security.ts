@@ -1,6 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import type { ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
 import type { CertificateFault } from '../../core/security/certificate-times.js';
+import { refuseStage } from '../../core/security/open-ports.js';
 import { stageOf, type SecurityStage } from '../../core/security/security-state.js';
 import type { SecurityReport } from '../../core/security/security-views.js';
 import type { EventSink } from '../../core/views/event-views.js';
@@ -39,12 +40,16 @@ export class PeerSecurity {
     this.transport = tls === undefined ? transport : this.#createTransport(tls);
   }
 
-  /** Call when the node has entered its cluster, and after each later entry of the log. */
-  followMetadata(): void {
+  /**
+   * Call when the node has entered its cluster, and after each later entry of the log. Returns why
+   * the node must stop, if the stage would open a guarded listener.
+   */
+  followMetadata(): KvError | undefined {
     this.#isMember = true;
     const names = new Set(this.#seen.size === 0 ? [] : this.#memberNames());
     for (const name of this.#seen.keys()) if (!names.has(name)) this.#seen.delete(name);
     this.#follow();
+    return refuseStage(this.#parts.env.tls?.guarded ?? [], stageOf(this.#parts.metadata()));
   }
 
   report(): SecurityReport | undefined {
@@ -87,8 +92,11 @@ export class PeerSecurity {
   }
 
   #stage(): SecurityStage {
+    const { tls } = this.#parts.env;
     // A joining node replays the log from its start, so the stage in it may be long out of date.
-    if (!this.#isMember && this.#parts.env.tls?.generation() !== 0) return 'required';
+    if (!this.#isMember && tls?.generation() !== 0) return 'required';
+    // A guarded node stops at any other stage, and admits no plain peer meanwhile.
+    if (tls !== undefined && tls.guarded.length > 0) return 'required';
     return stageOf(this.#parts.metadata());
   }
 
@@ -122,7 +130,10 @@ export class PeerSecurity {
   }
 
   #attach(tls: NodeTls): void {
-    const { events } = this.#parts;
+    const { events, metadata } = this.#parts;
+    const stored = this.#isMember ? metadata() : undefined;
+    const refusal = stored && refuseStage(tls.guarded, stageOf(stored));
+    if (refusal !== undefined) throw refusal;
     if (this.#stage() !== 'off' && tls.generation() === 0)
       throw new KvError(
         'KV_CONFIG_INVALID',

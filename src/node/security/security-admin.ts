@@ -15,6 +15,7 @@ import type {
   StageChanged,
   StageRequest,
   TlsCheck,
+  TlsReport,
 } from '../../core/security/security-views.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import { pause } from '../../env/pause.js';
@@ -24,7 +25,7 @@ import { joinedView } from '../joined-view.js';
 import { clusterWallMs } from '../metadata/cluster-time.js';
 import { membersHash } from '../reports/brief-report.js';
 import type { ContextParts } from '../services.js';
-import { dialTargets, missingTrust, type NodeTrust } from './sampled-checks.js';
+import { dialTargets, missingTrust } from './sampled-checks.js';
 
 export interface SecurityAdminParts extends ContextParts<
   'ownId' | 'clock' | 'metadata' | 'liveness' | 'peers'
@@ -38,6 +39,8 @@ interface Problem {
   readonly node: string;
   readonly detail: string;
 }
+
+type NodeSecurity = TlsReport & { readonly node: string };
 
 /**
  * The timeout of a test dial's probe. It exceeds that of the dial, so a failed dial gives its
@@ -80,6 +83,7 @@ export class SecurityAdmin {
       });
     const isForward = from === 'off' || stage === 'required';
     const skipped = isForward ? await this.#checkCluster(before, request, remainingMs) : [];
+    if (from === 'required') refuseIfAny(stage, await this.#findGuarded(before));
     if (request.dryRun) return { epoch: before.epoch, skipped };
     const view = await metadata.change(
       ({ metadata: now }) => {
@@ -162,11 +166,8 @@ export class SecurityAdmin {
     { stage, skipDown }: StageRequest,
     remainingMs: number,
   ): Promise<string[]> {
-    const { ownId, liveness } = this.#parts;
-    const isDown = ({ nodeId }: Member): boolean =>
-      nodeId !== ownId && liveness.stateOf(nodeId) === 'down';
-    const up = membersOf(state).filter((member) => !isDown(member));
-    const down = membersOf(state).flatMap((member) => (isDown(member) ? [member.name] : []));
+    const up = membersOf(state).filter((member) => !this.#isDown(member));
+    const down = membersOf(state).flatMap((member) => (this.#isDown(member) ? [member.name] : []));
     const detail = 'it is down; start it, or pass --skip-down';
     if (!skipDown)
       refuseIfAny(
@@ -176,14 +177,30 @@ export class SecurityAdmin {
     // The first round dials nobody. It makes every node load files that were only just installed.
     for (const targets of [[], up.map(({ nodeId }) => nodeId)])
       refuseIfAny(stage, await this.#collectProblems(up, targets, ({ failures }) => failures));
-    if (up.length > VIEW_LIMITS.completeMembers)
-      refuseIfAny(stage, await this.#findMissingTrust(state, up));
+    if (up.length > VIEW_LIMITS.completeMembers) {
+      const { reports, silent } = await this.#collectReports(state, up);
+      refuseIfAny(stage, [...silent, ...missingTrust(reports)]);
+    }
     if (stage === 'required')
       refuseIfAny(
         stage,
         await this.#awaitPlainLinks(up, down, Math.min(DRAIN_MS, remainingMs / 2)),
       );
     return down;
+  }
+
+  /** Finds the running nodes that would stop if the cluster needed no logins. */
+  async #findGuarded(state: ClusterMetadata): Promise<Problem[]> {
+    const up = membersOf(state).filter((member) => !this.#isDown(member));
+    const { reports, silent } = await this.#collectReports(state, up);
+    const detail = 'it listens beyond loopback; restart it with --insecure';
+    const guarded = reports.filter(({ isGuarded }) => isGuarded === true);
+    return [...silent, ...guarded.map(({ node }) => ({ node, detail }))];
+  }
+
+  #isDown({ nodeId }: Member): boolean {
+    const { ownId, liveness } = this.#parts;
+    return nodeId !== ownId && liveness.stateOf(nodeId) === 'down';
   }
 
   /** Waits for plain peer connections to close, and returns those that remain. */
@@ -220,29 +237,33 @@ export class SecurityAdmin {
     return found.flat();
   }
 
-  /** Compares the authorities in the nodes' reports. */
-  async #findMissingTrust(state: ClusterMetadata, up: readonly Member[]): Promise<Problem[]> {
+  async #collectReports(
+    state: ClusterMetadata,
+    up: readonly Member[],
+  ): Promise<{ readonly reports: NodeSecurity[]; readonly silent: Problem[] }> {
     const { ownId, peers, tls } = this.#parts;
     const brief = { membersHash: membersHash(state.members), about: [] };
     const silent: Problem[] = [];
-    const found = await this.#callEach(up, async ({ nodeId, name: node }): Promise<NodeTrust[]> => {
-      try {
-        const reply =
-          nodeId === ownId
-            ? undefined
-            : await peers.linkTo(nodeId)?.meta({ kind: 'report', brief }, CHECK_MS);
-        const own = nodeId === ownId ? tls?.report() : undefined;
-        const security = reply?.kind === 'report' ? reply.report.security : own;
-        if (security !== undefined)
-          return [{ node, certificate: security.certificate, authorities: security.authorities }];
-        silent.push({ node, detail: 'did not report its certificates' });
-      } catch (error) {
-        if (!(error instanceof KvError)) throw error;
-        silent.push({ node, detail: `did not respond: ${error.message}` });
-      }
-      return [];
-    });
-    return [...silent, ...missingTrust(found.flat())];
+    const found = await this.#callEach(
+      up,
+      async ({ nodeId, name: node }): Promise<NodeSecurity[]> => {
+        try {
+          const reply =
+            nodeId === ownId
+              ? undefined
+              : await peers.linkTo(nodeId)?.meta({ kind: 'report', brief }, CHECK_MS);
+          const own = nodeId === ownId ? tls?.report() : undefined;
+          const security = reply?.kind === 'report' ? reply.report.security : own;
+          if (security !== undefined) return [{ node, ...security }];
+          silent.push({ node, detail: 'did not report its certificates' });
+        } catch (error) {
+          if (!(error instanceof KvError)) throw error;
+          silent.push({ node, detail: `did not respond: ${error.message}` });
+        }
+        return [];
+      },
+    );
+    return { reports: found.flat(), silent };
   }
 
   #callEach<R>(

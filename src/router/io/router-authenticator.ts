@@ -18,7 +18,8 @@ export interface RouterAuthenticatorParts {
   /** Undefined until the router has started. */
   readonly rights: () => ClientRights | undefined;
   readonly hasCertificate: boolean;
-  /** Reports a client whose certificate the router could not verify. No node learns of it. */
+  readonly isGuarded: boolean;
+  /** Reports a client that the router itself refuses. No node learns of it. */
   readonly refused: (host: string, why: string) => void;
 }
 
@@ -87,10 +88,23 @@ export class RouterAuthenticator implements CallerSource {
         : { kind: 'certificate', subject: certificate };
     if (!this.#parts.hasCertificate) return new RouterCaller({ proof, address }, rights, undefined);
     const text = proofText(proof);
-    const known = rights.find(text);
+    const needsLogin = this.#parts.isGuarded && certificate === undefined;
+    const known = needsLogin ? undefined : rights.find(text);
     if (known !== undefined) return new RouterCaller({ proof, address }, rights, known);
+    // The node is asked in any case, so that it audits its own refusal.
     const checking = rights.check({ address, proof: text, user: '', password: '' }, address);
-    return callerOf(connection, rights, checking);
+    const checked = callerOf(connection, rights, checking);
+    if (!needsLogin) return checked;
+    return checked.then((caller) => (caller.isAccepted() ? this.#refuse(connection) : caller));
+  }
+
+  /** Refuses a client without a login, although the cluster's stage would admit it. */
+  #refuse(connection: Inbound): Caller {
+    const why = 'a router beyond loopback requires a login, unless it runs with --insecure';
+    this.#parts.refused(connection.host, why);
+    const message = `${why}: ${CALLER_ADVICE.logIn.command}`;
+    const error = new KvError('KV_FORBIDDEN', message, { reason: 'login-required' });
+    return failed(connection, connection.tls ? error : tlsRequired());
   }
 
   async #withPassword(

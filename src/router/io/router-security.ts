@@ -25,6 +25,8 @@ import { refusal, routerRefusal } from './router-refusal.js';
 export interface RouterSecurityParts {
   /** Without it, the router and all its clients are anonymous and use no TLS. */
   readonly tlsDir: string | undefined;
+  /** Whether it refuses clients without a login at every stage. It then has a certificate. */
+  readonly isGuarded: boolean;
   readonly clock: Clock;
   readonly log: Logger;
   readonly metrics: Metrics;
@@ -81,6 +83,7 @@ export class RouterSecurity {
       clock,
       rights: () => this.#rights,
       hasCertificate: path !== undefined,
+      isGuarded: parts.isGuarded,
       refused: (host, why) => refusals.add('client', host, why),
     });
   }

@@ -1,4 +1,5 @@
 import { KvError } from '../../core/errors.js';
+import { lacksCertificate } from '../../core/security/open-ports.js';
 import type { HostPort } from '../../host/host-port.js';
 import { machineCores } from '../../host/machine-limits.js';
 import { REDIS_SETTINGS, redisConfig } from '../../server/redis/redis-settings.js';
@@ -10,12 +11,14 @@ import {
   type SettingSources,
 } from '../../server/settings/gather-settings.js';
 import {
+  INSECURE_SETTING,
   PROCESS_SETTINGS,
   ROUTER_PREFIX,
   type Setting,
 } from '../../server/settings/node-settings.js';
 import {
   DEFAULT_LISTEN,
+  guardedPorts,
   httpListenOf,
   type ServerConfig,
 } from '../../server/settings/server-config.js';
@@ -78,6 +81,7 @@ const ROUTER_SETTINGS = [
     helpValue: 'DIR',
     help: "holds the router's certificate, its key and ca.crt",
   },
+  INSECURE_SETTING,
   {
     name: 'cluster-id',
     value: 'text',
@@ -145,13 +149,14 @@ export function routerConfig(sources: SettingSources): RouterConfig {
       'KV_CONFIG_INVALID',
       'a router needs a cluster: set --join to the client address of at least one node',
     );
-  return {
+  const config: RouterConfig = {
     join,
     listen: raw.listen?.value ?? DEFAULT_LISTEN,
     httpListen: httpListenOf(raw),
     redis: redisConfig(raw),
     workers: raw.workers?.value ?? 1,
     tlsDir: raw['tls-dir']?.value,
+    isInsecure: raw.insecure?.value ?? false,
     clusterId: raw['cluster-id']?.value,
     dc: raw.dc?.value,
     rack: raw.rack?.value,
@@ -161,6 +166,10 @@ export function routerConfig(sources: SettingSources): RouterConfig {
     logLevel: raw['log-level']?.value ?? 'info',
     logFormat: raw['log-format']?.value ?? 'auto',
   };
+  const guarded = guardedPorts(config);
+  if (guarded.length === 0 || config.tlsDir !== undefined) return config;
+  const install = 'give the router a certificate with --tls-dir';
+  throw lacksCertificate(guarded, { kind: 'router', install });
 }
 
 function parseWorkers(text: string): number | Wrong {

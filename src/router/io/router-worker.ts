@@ -12,6 +12,7 @@ import { PrometheusMetrics } from '../../server/metrics/prometheus-metrics.js';
 import { reportDroppedLines } from '../../server/process/process-log.js';
 import { SystemRandom } from '../../server/process/system-random.js';
 import { RedisPort } from '../../server/redis/redis-port.js';
+import { guardedPorts } from '../../server/settings/server-config.js';
 import type { Inbound } from '../../server/tls/tls-inbound.js';
 import { Deferred } from '../../stdx/deferred.js';
 import type { RouterRates } from '../router-metrics.js';
@@ -71,7 +72,8 @@ export class RouterWorker {
     // Unlike the library's clock, this one counts pauses: the callers' deadlines pass meanwhile.
     const env = { clock: this.#clock, random: new SystemRandom() };
     const base = { ...env, ...createMeasures(env.clock), log, metrics };
-    const security = new RouterSecurity({ ...base, tlsDir: config.tlsDir });
+    const isGuarded = guardedPorts(config).length > 0;
+    const security = new RouterSecurity({ ...base, tlsDir: config.tlsDir, isGuarded });
     const router: Router = new Router({
       ...env,
       endpoints: config.join,

@@ -19,6 +19,7 @@ import { notifySystemd } from '../../server/process/notify-systemd.js';
 import type { PinoLogger } from '../../server/process/pino-logger.js';
 import { processLog } from '../../server/process/process-log.js';
 import { clearReadyFile, writeReadyFile } from '../../server/process/ready-file.js';
+import { exposedPorts } from '../../server/settings/server-config.js';
 import { formatAddress } from '../../stdx/address.js';
 import { Deferred } from '../../stdx/deferred.js';
 import type { RouterConfig } from './router-settings.js';
@@ -65,6 +66,11 @@ export async function runRouter(options: RunRouterOptions): Promise<DaemonEnd> {
     log.info(`SIGHUP: log level ${logLevel}`);
   });
   await primary.start();
+  const open = config.isInsecure ? exposedPorts(config) : [];
+  if (open.length > 0)
+    log.warn(
+      `--insecure: anyone can read and change all data at ${open.join(', ')}, unless the cluster's security stage is required`,
+    );
   return await runDaemon({ log, drain: () => primary.drain(), failed: primary.failed.promise });
 }
 

@@ -98,7 +98,7 @@ export function gather<Name extends string>(
   sources: SettingSources,
 ): Partial<Record<Name, GivenSetting>> {
   const found = [
-    fromCommandVariables(sources.env),
+    fromSharedVariables(sources.env),
     ...(sources.file === undefined ? [] : [fromFile(schema, ConfigFile.read(sources.file))]),
     fromEnv(schema, sources.env),
     fromFlags(sources.flags),
@@ -135,10 +135,10 @@ function fromFlags(flags: Readonly<Record<string, string | undefined>>): Found {
   return { settings, problems: [] };
 }
 
-/** A node shares these with the commands that read its backups. Any setting of its own wins. */
-function fromCommandVariables(env: Variables): Found {
+/** Several programs share these variables. A program's own setting wins. */
+function fromSharedVariables(env: Variables): Found {
   const settings: Record<string, Candidate> = {};
-  for (const name of ['s3-endpoint', 's3-addressing', 'backup-key-file']) {
+  for (const name of ['s3-endpoint', 's3-addressing', 'backup-key-file', 'insecure']) {
     const text = readVariable(env, variableOf(name, 'KV_'));
     if (text !== undefined) settings[name] = candidate(variableOf(name, 'KV_'), text);
   }

@@ -12,6 +12,13 @@ export interface Setting {
   readonly helpValue?: string;
 }
 
+export const INSECURE_SETTING = {
+  name: 'insecure',
+  value: 'boolean',
+  fallback: 'KV_INSECURE',
+  help: 'beyond loopback, let anyone read and change everything until the security stage is required',
+} as const satisfies Setting;
+
 /** How the process of a node or router reports. */
 export const PROCESS_SETTINGS = [
   {
@@ -131,6 +138,7 @@ export const NODE_SETTINGS = [
     fallback: 'DATA-DIR/tls',
     help: 'holds ca.crt, node.crt and node.key, or tls.crt and tls.key',
   },
+  INSECURE_SETTING,
   {
     name: 'metrics-access',
     value: 'text',

@@ -111,6 +111,7 @@ const PARSERS = {
   'redis-strict': parseBoolean,
   advertise: parseHost,
   'tls-dir': parsePath,
+  insecure: parseBoolean,
   'metrics-access': oneOf(['auto', 'open', 'certificate'] as const),
   host: parseName,
   rack: parseName,

@@ -58,7 +58,10 @@ async function linkTo(
   const stage = new Stage();
   onTestFinished(() => stage.clear());
   const path = writeTlsDir(stage.dir, n1);
-  const tls = new PortSecurity({ path, isExplicit: true, name: 'n1', cluster: 'prod' }, realEnv());
+  const tls = new PortSecurity(
+    { path, isExplicit: true, name: 'n1', cluster: 'prod', guarded: [] },
+    realEnv(),
+  );
   const rules = peerRules(
     () => undefined,
     () => 'optional',

@@ -35,6 +35,8 @@ interface OpenLink {
 export class TlsCluster extends ChangingCluster {
   /** The certificate on each machine's disk. */
   readonly installed = new Map<string, NodeCertificate>();
+  /** The machines whose nodes start with a guarded listener. */
+  readonly guarded = new Set<string>();
   /** The certificate of the connection that carried a hello. */
   readonly presented = new WeakMap<Hello, NodeCertificate | undefined>();
   readonly links = new Set<OpenLink>();
@@ -107,6 +109,7 @@ export class TlsCluster extends ChangingCluster {
 
 class SimTls implements NodeTls {
   readonly transport: Transport;
+  readonly guarded: readonly string[];
   readonly #cluster: TlsCluster;
   readonly #run: NodeRun;
   readonly #name: string;
@@ -118,6 +121,7 @@ class SimTls implements NodeTls {
     this.#cluster = cluster;
     this.#run = run;
     this.#name = run.machine.name;
+    this.guarded = cluster.guarded.has(this.#name) ? [`${this.#name}:7400`] : [];
     this.reload();
     this.transport = {
       start: (inner, hello) => {
@@ -221,6 +225,7 @@ class SimTls implements NodeTls {
     return {
       ...{ directory: 'tls', authorities: [], loadError: '', exposed: [] },
       ...{ clientConnections: 0, anonymousConnections: 0, anonymousClients: [], routers: [] },
+      isGuarded: this.guarded.length > 0,
       plainPeers: plain.map(({ from }) => from.machine.name),
     };
   }

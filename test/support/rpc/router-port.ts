@@ -42,7 +42,7 @@ export async function openRouterPort(options: RouterPortOptions = {}): Promise<R
         describe(viewOf(node.port), query?.sync === true),
     },
   });
-  const security = new RouterSecurity({ ...env, tlsDir: tls?.tlsDir });
+  const security = new RouterSecurity({ ...env, tlsDir: tls?.tlsDir, isGuarded: false });
   const ready = new Deferred<void>();
   const router: Router = new Router({
     ...env,

@@ -128,7 +128,11 @@ export interface DescribeResponse {
     | DescribedParts
     | undefined;
   /** Set while a restore by node is unfinished. Absent before 0.7.0. */
-  readonly restoring?: boolean | undefined;
+  readonly restoring?:
+    | boolean
+    | undefined;
+  /** The security stage: off, optional or required. */
+  readonly stage?: string | undefined;
 }
 
 /** The first part of a description is its namespaces. Each further one is the next 64 members. */
@@ -760,6 +764,8 @@ export interface SecurityReport {
   readonly loadError: string;
   /** The listeners that other machines can reach. */
   readonly exposed: readonly string[];
+  /** Whether the node runs only at stage required: it listens beyond loopback without --insecure. */
+  readonly isGuarded?: boolean | undefined;
   readonly clientConnections: number;
   readonly anonymousConnections: number;
   readonly anonymousClients: readonly SecurityReport_AnonymousClient[];
@@ -2468,6 +2474,7 @@ function createBaseDescribeResponse(): DescribeResponse {
     routerDc: undefined,
     parts: undefined,
     restoring: undefined,
+    stage: undefined,
   };
 }
 
@@ -2523,6 +2530,9 @@ export const DescribeResponse: MessageFns<DescribeResponse> = {
     }
     if (message.restoring !== undefined) {
       writer.uint32(184).bool(message.restoring);
+    }
+    if (message.stage !== undefined) {
+      writer.uint32(194).string(message.stage);
     }
     return writer;
   },
@@ -2674,6 +2684,14 @@ export const DescribeResponse: MessageFns<DescribeResponse> = {
             }
 
             message.restoring = reader.bool();
+            continue;
+          }
+          case 24: {
+            if (tag !== 194) {
+              break;
+            }
+
+            message.stage = reader.string();
             continue;
           }
         }
@@ -6901,6 +6919,7 @@ function createBaseSecurityReport(): SecurityReport {
     authorities: [],
     loadError: "",
     exposed: [],
+    isGuarded: undefined,
     clientConnections: 0,
     anonymousConnections: 0,
     anonymousClients: [],
@@ -6934,6 +6953,9 @@ export const SecurityReport: MessageFns<SecurityReport> = {
     }
     for (const v of message.exposed) {
       writer.uint32(50).string(v!);
+    }
+    if (message.isGuarded !== undefined) {
+      writer.uint32(176).bool(message.isGuarded);
     }
     if (message.clientConnections !== 0) {
       writer.uint32(56).uint32(message.clientConnections);
@@ -7028,6 +7050,14 @@ export const SecurityReport: MessageFns<SecurityReport> = {
             }
 
             message.exposed.push(reader.string());
+            continue;
+          }
+          case 22: {
+            if (tag !== 176) {
+              break;
+            }
+
+            message.isGuarded = reader.bool();
             continue;
           }
           case 7: {

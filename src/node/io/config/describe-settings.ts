@@ -8,7 +8,7 @@ import { formatDuration } from '../../../stdx/duration.js';
 import { formatSize } from '../../../stdx/size.js';
 import { LevelDisk } from '../../../store/io/api.js';
 import { readIdentity } from '../../identity/identity-file.js';
-import { nodeConfig, tlsDirOf } from './node-config.js';
+import { nodeConfig, requireCertificate, tlsDirOf } from './node-config.js';
 import { describeSizes, sizeNode, type DescribedSize, type SizedNode } from './size-node.js';
 
 /** A setting's effective value and source. */
@@ -31,6 +31,7 @@ export interface DescribedSettings {
  */
 export async function describeSettings(raw: RawSettings): Promise<DescribedSettings> {
   const config = nodeConfig(raw);
+  requireCertificate(config);
   if (config.backupKeyFile !== undefined) await readKeyFile(config.backupKeyFile);
   const sized = await sizeNode(config);
   return describeSized(raw, sized, await readIdentity(new LevelDisk(config.dataDir)));
@@ -60,6 +61,7 @@ export function describeSized(
     ...describeRedis(config.redis),
     advertise: config.advertise,
     'tls-dir': resolve(tlsDirOf(config)),
+    insecure: String(config.isInsecure),
     'metrics-access': config.metricsAccess,
     host: config.host,
     rack: config.rack,

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { KvError } from '../../../core/errors.js';
 import { GOSSIP_LIMITS } from '../../../core/gossip-limits.js';
 import { isStrictName } from '../../../core/metadata/names.js';
+import { lacksCertificate } from '../../../core/security/open-ports.js';
 import { STORE_LIMITS } from '../../../core/store-limits.js';
 import { DEFAULT_RACK } from '../../../core/views/locations.js';
 import type { BackupAccess } from '../../../host/backup/backup-target.js';
@@ -12,6 +13,7 @@ import { redisConfig } from '../../../server/redis/redis-settings.js';
 import type { RawSettings } from '../../../server/settings/gather-settings.js';
 import {
   DEFAULT_LISTEN,
+  guardedPorts,
   httpListenOf,
   offsetListen,
   type ServerConfig,
@@ -99,6 +101,7 @@ export function nodeConfig(raw: RawSettings): NodeConfig {
     redis: redisConfig(raw),
     advertise: raw.advertise?.value ?? defaultAdvertise(listen),
     tlsDir: raw['tls-dir']?.value,
+    isInsecure: raw.insecure?.value ?? false,
     metricsAccess: raw['metrics-access']?.value ?? 'auto',
     host: raw.host?.value ?? defaultName,
     rack: raw.rack?.value ?? DEFAULT_RACK,
@@ -128,6 +131,20 @@ export function nodeConfig(raw: RawSettings): NodeConfig {
 /** The default lets a running node find certificates without a restart. */
 export function tlsDirOf({ tlsDir, dataDir }: NodeConfig): string {
   return tlsDir ?? join(dataDir, 'tls');
+}
+
+/**
+ * Refuses guarded listeners without a certificate, before anything is opened. Whoever loads the
+ * files checks them, and refuses an empty `--tls-dir`.
+ * @throws KvError KV_CONFIG_INVALID
+ */
+export function requireCertificate(config: NodeConfig): void {
+  const guarded = guardedPorts(config);
+  const dir = tlsDirOf(config);
+  if (guarded.length === 0 || config.tlsDir !== undefined || existsSync(join(dir, 'ca.crt')))
+    return;
+  const install = `install a certificate in ${dir}, or pass --tls-dir`;
+  throw lacksCertificate(guarded, { kind: 'node', install });
 }
 
 /**

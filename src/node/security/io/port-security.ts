@@ -23,7 +23,8 @@ import { routersOn } from './connected-routers.js';
 import { PeerGate } from './peer-gate.js';
 
 /** Where a node's certificates are, and whose they must be. */
-export interface TlsSettings extends Pick<TlsDirectoryParts, 'path' | 'isExplicit'> {
+export interface TlsSettings
+  extends Pick<TlsDirectoryParts, 'path' | 'isExplicit'>, Pick<NodeTls, 'guarded'> {
   /** The node's name. */
   readonly name: string;
   /** The name given for a new cluster, if any. */
@@ -54,6 +55,7 @@ export class PortSecurity implements NodeTls {
   readonly directory: TlsDirectory;
   readonly refusals: Refusals;
   readonly gate: PeerGate;
+  readonly guarded: readonly string[];
   readonly #env: SecurityEnv;
   #owner: TlsOwner | undefined;
   #ports: Ports | undefined;
@@ -73,6 +75,7 @@ export class PortSecurity implements NodeTls {
     this.#env = env;
     this.#tasks = new TaskGroup(env.clock);
     this.directory = directory;
+    this.guarded = settings.guarded;
     this.refusals = new Refusals(env, events);
     this.gate = new PeerGate({
       directory,
@@ -160,6 +163,7 @@ export class PortSecurity implements NodeTls {
       })),
       loadError: this.directory.loadError(),
       exposed: bound.filter(({ host }) => !isLoopback(host)).map(formatAddress),
+      isGuarded: this.guarded.length > 0,
       clientConnections: clients.length,
       anonymousConnections: hosts.reduce((sum, { connections }) => sum + connections, 0),
       anonymousClients: hosts.slice(0, MAX_LISTED),

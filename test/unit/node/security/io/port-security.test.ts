@@ -42,7 +42,7 @@ function setUp(files: TlsFiles | undefined, isExplicit = false) {
   const log = new LogRecorder();
   const metrics = new MetricsRecorder();
   const env = { clock, metrics, log: log.logger('test') };
-  const tls = new PortSecurity({ path, isExplicit, name: 'n1', cluster: 'prod' }, env);
+  const tls = new PortSecurity({ path, isExplicit, name: 'n1', cluster: 'prod', guarded: [] }, env);
   return { tls, path, scheduler, log, metrics };
 }
 
