@@ -185,7 +185,7 @@ export abstract class ClientCommand extends BaseCommand {
     return (flags as { readonly rack?: string }).rack || undefined;
   }
 
-  /** The default endpoints are guesses in order of preference, so they do not vote. */
+  /** The default endpoints belong to one cluster, so they do not vote. */
   protected clusterOptions(): ClusterOptions {
     return {
       clusterChoice: this.#endpointsNamed ? 'majority' : 'first',

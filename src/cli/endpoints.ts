@@ -1,10 +1,8 @@
 import type { KvClient } from '../client/client.js';
 import { parseEndpoints } from '../client/input/parse-endpoints.js';
 import type { ClientConnection, Endpoint } from '../client/transport.js';
-import { devEndpoints } from '../host/dev-state.js';
+import { defaultEndpoints } from '../host/default-endpoints.js';
 import { formatAddress } from '../stdx/address.js';
-
-const DEFAULT_ENDPOINT: Endpoint = { host: '127.0.0.1', port: 7400 };
 
 /** The nodes to contact, and whether the user specified them. */
 export interface EndpointChoice {
@@ -13,8 +11,7 @@ export interface EndpointChoice {
 }
 
 /**
- * Returns the given endpoints in order, or else the default endpoint followed by the nodes of a
- * running `kv dev` cluster.
+ * Returns the given endpoints in order, or else the default ones.
  *
  * An empty string is rejected: it usually comes from an unset script variable, and the default
  * could be the wrong cluster.
@@ -24,8 +21,7 @@ export function chooseEndpoints(
   given: string | undefined,
   env: Readonly<Record<string, string | undefined>>,
 ): EndpointChoice {
-  if (given === undefined)
-    return { endpoints: [DEFAULT_ENDPOINT, ...devEndpoints(env)], named: false };
+  if (given === undefined) return { endpoints: defaultEndpoints(env), named: false };
   return { endpoints: parseEndpoints(given), named: true };
 }
 

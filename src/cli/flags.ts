@@ -66,7 +66,8 @@ export const CONNECTION_FLAGS = {
     aliases: ['endpoints'],
     helpGroup: 'CONNECTION',
     helpValue: 'HOST:PORT,..',
-    summary: 'nodes to try, in order [default: 127.0.0.1:7400, then the `kv dev` cluster]',
+    summary:
+      'nodes to try, in order [default: 127.0.0.1:7400, or a `kv dev` cluster that runs alone]',
     env: 'KV_ENDPOINTS',
   }),
   'dial-timeout': durationFlag({

@@ -127,7 +127,7 @@ To bring back a whole cluster in its old shape, start its nodes with --restore i
       const { onWarning, onNotice, clusterChoice } = this.clusterOptions();
       const security = await this.security();
       const limits = { dialTimeoutMs: flags['dial-timeout'], timeoutMs: flags.timeout };
-      // The default endpoints are guesses, which may belong to different clusters.
+      // The default endpoints are on this machine, so more connections would gain nothing.
       const count = flags.endpoint === undefined ? 1 : Math.min(COORDINATORS, endpoints.length);
       const connections = Array.from({ length: count }, (_, index) => {
         // Workers that are given the same long list use different parts of it.

@@ -21,11 +21,10 @@ import { durationFlag } from '../cli/flags.js';
 import { withAllJobs } from '../cli/job/job-records.js';
 import { FILTER_FLAGS, filteredStatus, type NodeFilter } from '../cli/node/node-filter.js';
 import type { Warning } from '../cli/output/envelope.js';
-import { otherClusters, statusFacts } from '../cli/output/results.js';
+import { statusFacts } from '../cli/output/results.js';
 import type { KvClient } from '../client/client.js';
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
-import type { EndpointCluster } from '../core/views/describe-views.js';
 import type { StatusView } from '../core/views/status-views.js';
 import { namesText } from '../stdx/wording.js';
 
@@ -35,8 +34,6 @@ const UNTIL_MS = 10 * 60_000;
 
 interface ShowOptions {
   readonly exit?: number | undefined;
-  /** The cluster that each given endpoint belongs to. */
-  readonly clusters?: readonly EndpointCluster[];
   readonly warnings?: readonly Warning[];
   readonly place?: (text: string) => string;
 }
@@ -101,10 +98,8 @@ With --until, --timeout sets how long to wait (default: 10m). The command exits 
     this.#selection = flags;
     const failOn = flags['fail-on'];
     if (!flags.watch && flags.until === undefined) {
-      const [view, clusters] = await this.withClient(flags, (client) =>
-        Promise.all([this.#fetch(client), this.#clusters(client)]),
-      );
-      await this.#show(view, { exit: exitOf(view, failOn), clusters });
+      const view = await this.withClient(flags, (client) => this.#fetch(client));
+      await this.#show(view, { exit: exitOf(view, failOn) });
       return;
     }
     const end = await this.#watch(flags);
@@ -113,9 +108,8 @@ With --until, --timeout sets how long to wait (default: 10m). The command exits 
       return;
     }
     if (flags.watch) return;
-    const clusters = await this.withClient(flags, (client) => this.#clusters(client));
     const warnings = flags.nodes === undefined ? stillJoining(end.view) : [];
-    await this.#show(end.view, { exit: exitOf(end.view, failOn), clusters, warnings });
+    await this.#show(end.view, { exit: exitOf(end.view, failOn), warnings });
   }
 
   /** The status is how an operator looks into a mismatch, so it does not fail on one. */
@@ -127,11 +121,6 @@ With --until, --timeout sets how long to wait (default: 10m). The command exits 
 
   async #fetch(client: KvClient): Promise<StatusView> {
     return withAllJobs(await client.status({ complete: this.wantsJson }));
-  }
-
-  /** The client does not poll the default endpoints itself. */
-  async #clusters(client: KvClient): Promise<readonly EndpointCluster[]> {
-    return this.clusterOptions().clusterChoice === 'first' ? await client.clusters() : [];
   }
 
   async #watch(
@@ -182,7 +171,7 @@ With --until, --timeout sets how long to wait (default: 10m). The command exits 
 
   async #show(
     view: StatusView,
-    { exit, clusters = [], warnings = [], place = (text): string => text }: ShowOptions,
+    { exit, warnings = [], place = (text): string => text }: ShowOptions,
   ): Promise<void> {
     const selected = filteredStatus(view, this.#selection);
     const facts = statusFacts(selected);
@@ -190,7 +179,7 @@ With --until, --timeout sets how long to wait (default: 10m). The command exits 
     const alerts = this.wantsJson ? (facts.warnings ?? []) : [];
     await this.print({
       ...facts,
-      warnings: [...alerts, ...otherClusters(view, clusters), ...warnings],
+      warnings: [...alerts, ...warnings],
       text: (options) => place(renderStatus(view, options, { ...this.#selection, selected })),
       exit,
     });

@@ -36,6 +36,8 @@ export interface DevState {
   readonly nodes: readonly DevNode[];
   /** Absent unless the cluster runs with `--router`. */
   readonly router?: DevProcessView | undefined;
+  /** Something listened on port 7400 when the cluster started, so that stays the default endpoint. */
+  readonly isBesideNode?: boolean | undefined;
 }
 
 /** Returns the local cluster's directory: `--dir`, or a path under the XDG state directory. */
@@ -50,10 +52,16 @@ export function stateDir(env: Variables): string {
   throw badUsage(`XDG_STATE_HOME: ${state.wanted}`);
 }
 
+/** Returns the state of the local cluster, if its supervisor is running. */
+export function runningDevState(env: Variables): DevState | undefined {
+  const state = readDevState(join(devDir(undefined, env), DEV_STATE_FILE));
+  return state !== undefined && isAlive(state.pid) ? state : undefined;
+}
+
 /** Returns the client addresses of the local cluster's nodes, if its supervisor is running. */
 export function devEndpoints(env: Variables, { withRouter = false } = {}): readonly HostPort[] {
-  const state = readDevState(join(devDir(undefined, env), DEV_STATE_FILE));
-  if (state === undefined || !isAlive(state.pid)) return [];
+  const state = runningDevState(env);
+  if (state === undefined) return [];
   const { nodes, router } = state;
   return (withRouter && router ? [...nodes, router] : nodes).flatMap(({ pid, listen }) => {
     const address = parseAddress(listen);

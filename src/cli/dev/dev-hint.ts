@@ -20,11 +20,11 @@ export function nodesHint(state: DevState, command: string): string {
 
 /**
  * Returns the flags that direct a command to a local cluster. The one in the default directory
- * needs none, unless a context or variable could send the command to a real cluster.
+ * needs none, unless a node, a context or a variable could send the command to a real cluster.
  */
-export function localFlags({ dir, nodes }: DevState): readonly string[] {
+export function localFlags({ dir, nodes, isBesideNode }: DevState): readonly string[] {
   const endpoint = nodes.find((node) => node.pid !== undefined)?.listen;
-  if (!isDefault(dir)) return flagWords({ endpoint, ...devLogin(dir) });
+  if (!isDefault(dir) || isBesideNode === true) return flagWords({ endpoint, ...devLogin(dir) });
   const isDiverted =
     hasContexts(process.env) || readVariable(process.env, 'KV_ENDPOINTS') !== undefined;
   return isDiverted ? flagWords({ endpoint }) : [];

@@ -22,6 +22,7 @@ import {
 } from './dev-dir.js';
 import { devHint } from './dev-hint.js';
 import { DevProcess } from './dev-process.js';
+import { startsBesideNode } from '../../host/default-endpoints.js';
 import { readDevState, type DevNode, type DevState } from '../../host/dev-state.js';
 import {
   defaultPorts,
@@ -92,6 +93,7 @@ export class Supervisor {
   /** True during startup and while nodes are being added. */
   #isGrowing = true;
   #stopping = false;
+  #isBesideNode = false;
 
   constructor(options: SupervisorOptions) {
     this.#options = options;
@@ -108,6 +110,7 @@ export class Supervisor {
       handle: (request) => this.#handle(request),
     });
     try {
+      this.#isBesideNode = await startsBesideNode(this.#options.dir);
       await this.#up();
       this.#isGrowing = false;
     } catch (error) {
@@ -123,7 +126,9 @@ export class Supervisor {
   state(): DevState {
     const { dir, mode } = this.#options;
     const nodes = this.#nodes.map((node) => node.describe());
-    return { version: 1, dir, pid: process.pid, mode, nodes, router: this.#router?.describe() };
+    const router = this.#router?.describe();
+    const isBesideNode = this.#isBesideNode || undefined;
+    return { version: 1, dir, pid: process.pid, mode, nodes, router, isBesideNode };
   }
 
   /** Drains and stops the router, then all nodes, within 17 s. Idempotent. */

@@ -2,7 +2,6 @@ import type { ReadResult, WriteResult } from '../../client/client.js';
 import type { GetResult } from '../../client/get-result.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import { formatVersion } from '../../core/version/version.js';
-import { clustersText, type EndpointCluster } from '../../core/views/describe-views.js';
 import { silentObservers, type GossipView } from '../../core/views/gossip-views.js';
 import { hintsByTarget, repairMarks, unlistedHints } from '../../core/views/hint-backlog.js';
 import type { NodeDetailView, NodeView } from '../../core/views/node-views.js';
@@ -87,16 +86,6 @@ export function statusFacts(view: StatusView): Facts {
     })),
     partial: missingParts(view.nodes),
   };
-}
-
-/** Warns if any endpoint belongs to a cluster other than the one shown. */
-export function otherClusters(
-  { clusterId }: StatusView,
-  clusters: readonly EndpointCluster[],
-): readonly Warning[] {
-  if (clusters.every((one) => one.clusterId === clusterId)) return [];
-  const message = `the endpoints belong to different clusters: ${clustersText(clusters)}; using ${clusterId}`;
-  return [{ code: 'KV_CLUSTER_MISMATCH', message }];
 }
 
 export function nodeListFacts(view: StatusView): Facts {

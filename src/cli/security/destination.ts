@@ -1,6 +1,8 @@
+import { defaultLocalNodes, refuseTwoDefaults } from '../../host/default-endpoints.js';
 import { devDir, devEndpoints } from '../../host/dev-state.js';
 import { parseEndpoints } from '../../client/input/parse-endpoints.js';
 import type { Endpoint } from '../../client/transport.js';
+import type { EndpointCluster } from '../../core/views/describe-views.js';
 import { parsePath } from '../../host/paths.js';
 import { formatAddress } from '../../stdx/address.js';
 import { readVariable, type Variables } from '../../stdx/variables.js';
@@ -43,7 +45,7 @@ export async function chooseDestination(flags: Choice, env: Variables): Promise<
     if (given === undefined || isTogether || covers(parseEndpoints(own), given))
       return { endpoint: given ?? own, login: over(selected), context: selected.name };
   }
-  const local = localCluster(given, env);
+  const local = await localCluster(given, env);
   if (local !== undefined) return { endpoint: local.endpoint, login: over(local.login) };
   const login = over({});
   const losesTls = selected?.ca !== undefined && login.ca === undefined;
@@ -51,16 +53,32 @@ export async function chooseDestination(flags: Choice, env: Variables): Promise<
 }
 
 /** Returns the running local cluster, if the command is meant for it. */
-function localCluster(given: string | undefined, env: Variables): Destination | undefined {
+async function localCluster(
+  given: string | undefined,
+  env: Variables,
+): Promise<Destination | undefined> {
+  if (given === undefined) await refuseTwoDefaults(env, (all) => clustersOf(all, env));
   // Explicit endpoints must work without a home directory.
-  const hasHome = ['HOME', 'XDG_STATE_HOME'].some((name) => readVariable(env, name) !== undefined);
-  const nodes = hasHome ? devEndpoints(env) : [];
+  if (['HOME', 'XDG_STATE_HOME'].every((name) => readVariable(env, name) === undefined))
+    return undefined;
+  const nodes = given === undefined ? defaultLocalNodes(env) : devEndpoints(env);
   if (nodes.length === 0) return undefined;
   if (given !== undefined && !covers(devEndpoints(env, { withRouter: true }), given))
     return undefined;
   const login = devLogin(devDir(undefined, env));
   const own = login.ca === undefined ? undefined : nodes.map(formatAddress).join(',');
   return { endpoint: given ?? own, login };
+}
+
+async function clustersOf(
+  endpoints: readonly Endpoint[],
+  env: Variables,
+): Promise<readonly EndpointCluster[]> {
+  const { connect } = await import('../connect.js');
+  const { loadTls } = await import('./load-login.js');
+  const security = { tls: loadTls(devLogin(devDir(undefined, env))) };
+  const client = connect({ endpoints, dialTimeoutMs: undefined, timeoutMs: undefined, security });
+  return await client.clusters().finally(() => void client.close());
 }
 
 async function selectedContext(

@@ -1,8 +1,12 @@
-import { createConnection } from 'node:net';
 import { badUsage, KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { withinOrFail } from '../../env/within.js';
-import { devEndpoints } from '../../host/dev-state.js';
+import {
+  defaultEndpoints,
+  refuseTwoDefaults,
+  USUAL_ENDPOINT,
+} from '../../host/default-endpoints.js';
+import { stateDir } from '../../host/dev-state.js';
 import { readVariable } from '../../stdx/variables.js';
 import { KvClient, type ClientOptions } from '../client.js';
 import { isRefusal } from '../cluster/merge-errors.js';
@@ -40,8 +44,6 @@ export interface ConnectOptions
   readonly endpoints?: Endpoints | undefined;
 }
 
-const DEFAULT_ENDPOINT: Endpoint = { host: '127.0.0.1', port: 7400 };
-
 const ADDRESS = check(
   'a string such as "127.0.0.1:7400", or an array of them',
   (given) => typeof given === 'string',
@@ -71,8 +73,8 @@ const CONNECT_OPTIONS: OptionChecks<ConnectOptions> = {
 /**
  * Connects to a cluster and resolves once a node replies. One address is enough, because the client
  * discovers the other nodes. Pass several so that the program can start while a node is down. The
- * default is the `KV_ENDPOINTS` environment variable, then `127.0.0.1:7400`, and if nothing listens
- * there, the local cluster of `kv dev`.
+ * default is the `KV_ENDPOINTS` environment variable, or else `127.0.0.1:7400`. A local cluster of
+ * `kv dev` takes that address's place if nothing listened there when it started.
  *
  * @example
  * const kv = await connect('127.0.0.1:7401');
@@ -90,7 +92,6 @@ export async function connect(
 ): Promise<KvClient> {
   const given = optionsOf(to, options);
   const { endpoints: named, tls, loadTls, user, password, ...rest } = given;
-  const { endpoints, advice } = named === undefined ? await fromEnvironment() : chosen(named);
   const env = systemEnv();
   const deadline = {
     ms: Math.max(rest.timeoutMs ?? 0, LIMITS.clientTotalMs),
@@ -107,6 +108,8 @@ export async function connect(
     password,
     onWarning: rest.onWarning,
   });
+  const { endpoints, advice } =
+    named === undefined ? await fromEnvironment({ transport, ...env }) : chosen(named);
   const client = new KvClient({
     ...env,
     ...rest,
@@ -171,35 +174,27 @@ function chosen(given: Endpoints): ChosenEndpoints {
 }
 
 /** An empty variable counts as unset. */
-async function fromEnvironment(): Promise<ChosenEndpoints> {
+async function fromEnvironment(parts: Omit<ClientOptions, 'endpoints'>): Promise<ChosenEndpoints> {
   const text = process.env['KV_ENDPOINTS']?.trim() ?? '';
   if (text !== '')
     return {
       endpoints: parseEndpoints(text),
       advice: 'start a node there, or correct KV_ENDPOINTS',
     };
-  const local = localCluster();
-  // Given both, the client would follow the larger cluster, and leave a node that it used to find.
-  const isLocal = local.length > 0 && (await refusesConnections(DEFAULT_ENDPOINT));
-  return {
-    endpoints: isLocal ? local : [DEFAULT_ENDPOINT],
-    advice: 'start a node there, or pass an address to connect() or in KV_ENDPOINTS',
-  };
+  const advice = 'start a node there, or pass an address to connect() or in KV_ENDPOINTS';
+  if (!hasStateDir()) return { endpoints: [USUAL_ENDPOINT], advice };
+  await refuseTwoDefaults(process.env, async (endpoints) => {
+    const client = new KvClient({ endpoints, ...parts });
+    return await client.clusters().finally(() => void client.close());
+  });
+  return { endpoints: defaultEndpoints(process.env), advice };
 }
 
-function localCluster(): readonly Endpoint[] {
+function hasStateDir(): boolean {
   try {
-    return devEndpoints(process.env);
+    return stateDir(process.env) !== '';
   } catch {
     // A service may run without a home directory, and then it has no local cluster.
-    return [];
+    return false;
   }
-}
-
-function refusesConnections(endpoint: Endpoint): Promise<boolean> {
-  const socket = createConnection({ ...endpoint, timeout: LIMITS.dialMs });
-  return new Promise<boolean>((resolve) => {
-    socket.on('error', () => resolve(true));
-    for (const event of ['connect', 'timeout']) socket.on(event, () => resolve(false));
-  }).finally(() => socket.destroy());
 }

@@ -44,7 +44,7 @@ describe('the endpoints', () => {
     expect(chooseEndpoints(undefined, env)).toEqual({ endpoints: [local], named: false });
   });
 
-  it('include the running nodes of the local cluster', async () => {
+  it('are only the running nodes of the local cluster', async () => {
     await record({
       ...{ version: 1, dir: home, pid: process.pid, mode: 'background' },
       nodes: [
@@ -55,7 +55,6 @@ describe('the endpoints', () => {
     });
 
     expect(chooseEndpoints(undefined, { XDG_STATE_HOME: home }).endpoints).toEqual([
-      local,
       { host: '127.0.0.1', port: 7401 },
     ]);
   });
