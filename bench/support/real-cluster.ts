@@ -1,4 +1,4 @@
-import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { prepareCertificates, tlsFlags } from '../../src/cli/dev/dev-certificates.js';
@@ -70,9 +70,8 @@ export async function startRealCluster(
     void stage.stop('SIGKILL');
     if (keptIn === undefined) rmSync(dir, { recursive: true, force: true, maxRetries: 5 });
   });
-  // A restart is measured from the moment at which the node serves. Older builds lack the flag.
-  const manifest = readFileSync(join(launcher, '../../oclif.manifest.json'), 'utf8');
-  const warmUp = manifest.includes('KV_NODE_WARM_UP') ? ['--warm-up', '0'] : [];
+  // A restart is measured from the moment at which the node serves.
+  const warmUp = ['--warm-up', '0'];
   if (secure) await prepareCertificates(dir, ['n1']);
   const nodes = new Nodes(stage, [...QUIET, ...warmUp, ...nodeFlags], {
     tls: loadTls(devLogin(dir)),

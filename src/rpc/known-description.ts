@@ -1,6 +1,5 @@
 import type { DescribedNode, DescribeView } from '../core/views/describe-views.js';
 import { livenessAt, packLiveness } from '../core/views/packed-liveness.js';
-import { VIEW_LIMITS } from '../core/views/view-limits.js';
 import type { DescribeRequest, DescribeResponse } from '../generated/kv/v1/admin.js';
 import { equalBytes, utf8Encode } from '../stdx/bytes.js';
 import { hash64 } from '../stdx/hash64.js';
@@ -26,10 +25,7 @@ export class KnownDescription {
   ): Promise<DescribeResponse> {
     const known = this.#latest;
     const knownDigests = this.#digests;
-    const isLarge = known !== undefined && known.nodes.length > VIEW_LIMITS.completeMembers;
-    const request = isLarge ? { knownClusterId: known.clusterId, knownEpoch: known.epoch } : {};
-    const { tokensOmitted, parts, ...message } = await fetch({ knownDigests, ...request });
-    if (tokensOmitted === true) return withTokens(message, known);
+    const { parts, ...message } = await fetch({ knownDigests });
     // A copy, because a view would keep the whole response alive.
     const digests = Uint8Array.from(parts === undefined ? NONE : (parts.digests ?? knownDigests));
     if (parts !== undefined && known !== undefined) {
@@ -114,12 +110,3 @@ function pageOf<T>(nodes: readonly T[], page: number): readonly T[] {
 const withoutTokens = memoize((nodes: readonly DescribedNode[]) =>
   nodes.map((node) => ({ ...node, tokens: [], plannedTokens: [] })),
 );
-
-function withTokens(message: DescribeResponse, known?: DescribeResponse): DescribeResponse {
-  const before = new Map(known?.nodes.map((node) => [node.nodeId, node]));
-  const nodes = message.nodes.map((node) => {
-    const { tokens = [], plannedTokens = [] } = before.get(node.nodeId) ?? {};
-    return { ...node, tokens, plannedTokens };
-  });
-  return { ...message, nodes };
-}

@@ -173,7 +173,6 @@ async function duringPlans(stage: Stage, kind: 'join' | 'decommission'): Promise
   const totalBytes = async (): Promise<number> =>
     (await members()).reduce((sum, { report }) => sum + (report?.loadBytes ?? 0), 0);
   const loadedBytes = 3 * stage.data.keys * (stage.options.valueBytes + RECORD_BYTES);
-  /** Up to 0.7.0, only the loads show a cleanup. Since then, only its job does. */
   const isCleanedUp = async (): Promise<boolean> =>
     (await totalBytes()) < 1.02 * loadedBytes &&
     (await askAll(stage, (node, ms) => node.storage(ms))).every(

@@ -80,14 +80,7 @@ async function follow(life: Life, toBytes: number) {
     const { cleanups } = await life.client.askNode(endpoint, (node, ms) => node.storage(ms));
     if (storeBytes(life) <= toBytes) reached ??= meter();
     if (reached === undefined) return false;
-    return cleanups === undefined ? await isSettled(life) : cleanups.rows.length === 0;
+    return cleanups?.rows.length === 0;
   });
   return { reached: defined(reached), ended: meter() };
-}
-
-/** A release before 0.8.0 shows no job, so its work has ended when the store keeps its size. */
-async function isSettled(life: Life): Promise<boolean> {
-  const bytes = storeBytes(life);
-  await sleep(life.measureMs);
-  return Math.abs(storeBytes(life) - bytes) < life.progress.fullBytes / 1000;
 }

@@ -26,7 +26,7 @@ import { isLoading, loadingJobs } from './loading-nodes.js';
 import { pollJob } from './poll-job.js';
 
 // A command drives a rolling restart or a restore, and the metadata records how far it has come.
-// This file reads the records itself, because an upgrade restarts nodes whose status lacks them.
+// This file reads the records itself, because a status lacks the jobs that have ended.
 
 function fetchRecords(client: KvClient): Promise<RingResponses> {
   return client.askAny((node, ms) => responsesOf(node, ms));

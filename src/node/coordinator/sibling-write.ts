@@ -198,9 +198,7 @@ export class SiblingWriteOperation implements TimedOperation, Waiter {
     const { request } = this.#task;
     if (request.kind !== 'put') return { ttlMs: undefined };
     if (request.expiresAtMs === undefined) return { ttlMs: request.ttlMs ?? defaultTtlMs };
-    const expiresAtMs = expiryOfPut(request, undefined, this.#context);
-    const ttlMs = expiresAtMs && Math.max(1, expiresAtMs - this.#context.expiry.latestMs());
-    return { ttlMs, expiresAtMs };
+    return { ttlMs: undefined, expiresAtMs: expiryOfPut(request, undefined, this.#context) };
   }
 
   #sendNext(attempt: Attempt): void {

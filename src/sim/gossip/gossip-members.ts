@@ -25,7 +25,7 @@ export function addressesOf(node: number): NodeAddresses {
 export function factsOf(node: number): readonly (readonly [name: string, value: string])[] {
   return [
     ['address', formatAddresses(addressesOf(node))],
-    ['release', '0.1.0'],
+    ['release', '0.0.0'],
   ];
 }
 
@@ -69,7 +69,7 @@ function memberOf(node: number): Member {
     rack: 'r1',
     dc: 'dc1',
     addresses,
-    release: '0.1.0',
+    release: '0.0.0',
     state: 'normal',
     tokens: [],
     joinedEpoch: 1,

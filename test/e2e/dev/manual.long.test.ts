@@ -58,8 +58,6 @@ const NOT_RUN: Readonly<Record<string, string>> = {
   'docs/operating/upgrading.md#upgrade-a-cluster': 'needs other machines',
   'docs/operating/upgrading.md#upgrading-by-rack': 'needs other machines',
   'docs/operating/upgrading.md#upgrading-by-rack (2)': 'needs other machines',
-  'docs/reference/older-releases.md#a-revision-of-chart-040': 'test/deploy runs it',
-  'docs/reference/older-releases.md#from-the-manifests-of-030': 'test/deploy runs it',
   'docs/operating/users.md#recover-access': 'asks for a password',
 };
 
