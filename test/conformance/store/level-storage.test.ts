@@ -1,8 +1,9 @@
 import { cp, mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
 import { LevelDisk } from '../../../src/store/io/level/level-disk.js';
-import { storageConformance } from './storage-suite.js';
+import { OPTIONS, storageConformance } from './storage-suite.js';
 
 storageConformance('LevelDisk', async () => {
   const path = await mkdtemp(join(tmpdir(), 'kv-level-'));
@@ -22,4 +23,25 @@ storageConformance('LevelDisk', async () => {
     },
     remove: () => rm(path, { recursive: true, force: true }),
   };
+});
+
+it('LevelDisk counts a table in its figures and properties once it has written one', async () => {
+  const path = await mkdtemp(join(tmpdir(), 'kv-level-'));
+  const storage = await new LevelDisk(path).openStorage('map', OPTIONS);
+  onTestFinished(async () => {
+    await storage.close();
+    await rm(path, { recursive: true, force: true });
+  });
+  const tables = async (): Promise<readonly number[]> => [
+    (await storage.figures()).levels.reduce((sum, { files }) => sum + files, 0),
+    Object.entries(await storage.properties())
+      .filter(([name]) => name.startsWith('leveldb.num-files'))
+      .reduce((sum, [, files]) => sum + Number(files), 0),
+  ];
+  expect(await tables()).toEqual([0, 0]);
+  await storage.write([{ type: 'put', key: Uint8Array.of(1), value: Uint8Array.of(2) }], {
+    sync: true,
+  });
+  await storage.compact({ gte: Uint8Array.of(0), lt: Uint8Array.of(255) });
+  expect(await tables()).toEqual([1, 1]);
 });

@@ -17,7 +17,7 @@ export interface DiskUnderTest {
   readonly remove: () => Promise<void>;
 }
 
-const OPTIONS = { cacheBytes: 1 << 20, writeBufferBytes: 1 << 20, maxFileBytes: 1 << 20 };
+export const OPTIONS = { cacheBytes: 1 << 20, writeBufferBytes: 1 << 20, maxFileBytes: 1 << 20 };
 const ALL: KeyRange = { gte: new Uint8Array(), lt: Uint8Array.of(0xff, 0xff) };
 
 const key = utf8Encode;
@@ -200,13 +200,22 @@ function storageRules(disk: () => Disk): void {
     expect(await namesIn(storage)).toEqual(['last']);
   });
 
-  it('reports range sizes, properties and level statistics', async () => {
-    await storage.write([put('a')], { sync: true });
-    expect(await storage.approximateSize(ALL)).toBeGreaterThanOrEqual(0);
-    for (const value of Object.values(await storage.properties()))
-      expect(value).toBeTypeOf('string');
-    for (const { level, files, bytes } of (await storage.figures()).levels)
-      expect([level, files, bytes].every(Number.isInteger)).toBe(true);
+  it('estimates the size of a range from the entries in it', async () => {
+    // Random values do not compress.
+    const prng = Prng.named('sizes');
+    const entries = (name: string, length: number) =>
+      Array.from({ length }, (_, at) => ({
+        type: 'put' as const,
+        key: key(`${name}${at}`),
+        value: Uint8Array.from({ length: 400 }, () => prng.int(256)),
+      }));
+    await storage.write([...entries('a', 250), ...entries('c', 1_000)], { sync: true });
+    await storage.compact(ALL);
+    const hundredsOfKb = async (gte: string, lt: string): Promise<number> =>
+      Math.round((await storage.approximateSize({ gte: key(gte), lt: key(lt) })) / 100_000);
+    expect(await hundredsOfKb('a', 'b')).toBe(1);
+    expect(await hundredsOfKb('b', 'c')).toBe(0);
+    expect(await hundredsOfKb('c', 'd')).toBe(4);
   });
 
   it('changes no entries when it compacts a full or an empty range', async () => {
