@@ -36,6 +36,11 @@ export abstract class ClientCommand extends BaseCommand {
    * True for commands that stream until stopped. They exit when the reader closes standard output.
    */
   protected readonly follows: boolean = false;
+  /**
+   * True for commands that would not notice a node whose release is too old. Only a description, a
+   * status and a session show the release.
+   */
+  protected readonly describesFirst: boolean = false;
   /** The flags on the command line that choose the cluster and the login. */
   protected connectionFlags: GivenFlags = {};
   #endpointsNamed = true;
@@ -118,7 +123,10 @@ export abstract class ClientCommand extends BaseCommand {
       shared?.client(this.clusterOptions()) ?? (await this.connect(flags, this.endpoints()));
     try {
       const run = this.follows ? whileRead : untilInterrupted;
-      return await run((signal) => use(client, signal));
+      return await run(async (signal) => {
+        if (this.describesFirst) await client.describe();
+        return await use(client, signal);
+      });
     } catch (error) {
       // Closing the client is what stops the work that the command leaves behind.
       shared?.close();

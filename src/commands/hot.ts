@@ -38,6 +38,8 @@ With --since, each row shows the busiest 10 seconds of its key. Nodes remember t
     'key-encoding': KEY_FLAGS['key-encoding'],
   };
 
+  protected override readonly describesFirst = true;
+
   async run(): Promise<void> {
     const { flags } = await this.parse(Hot);
     const query = { sinceMs: flags.since, namespace: flags.namespace, limit: flags.limit };

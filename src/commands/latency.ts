@@ -47,6 +47,8 @@ Nodes keep their measurements for an hour, or until they restart.`;
     interval: durationFlag({ summary: 'refresh interval for --watch [default: 2s]' }),
   };
 
+  protected override readonly describesFirst = true;
+
   async run(): Promise<void> {
     const { flags } = await this.parse(Latency);
     const query = { sinceMs: flags.since, node: flags.node };

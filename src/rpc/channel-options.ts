@@ -42,13 +42,13 @@ export const CLUSTER_HEADER = 'kv-cluster-id';
 /** The response header that lists a node's namespace modes. Nodes that know only lww omit it. */
 export const MODES_HEADER = 'kv-modes';
 
-/** The response header with the newest metadata format that a node reads. Release 0.2.0 omits it. */
+/** The response header with the newest metadata format that a node reads. */
 export const FORMAT_HEADER = 'kv-format';
 
 /** The response header with the milliseconds until a new process wants its full share of operations. */
 export const WARM_UP_HEADER = 'kv-warm-up-ms';
 
-/** The response header of a node that serves the parts of direct operations. Absent before 0.7.0. */
+/** The response header of a node that serves the parts of direct operations. */
 export const DIRECT_HEADER = 'kv-direct';
 
 /** The response header by which a router identifies itself. It holds the router's data centre. */

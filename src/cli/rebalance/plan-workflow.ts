@@ -2,7 +2,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Interfaces } from '@oclif/core';
 import type { KvClient } from '../../client/client.js';
 import { KvError } from '../../core/errors.js';
-import { waitsForUpgrade } from '../../core/features.js';
 import { isInPlace } from '../../core/rebalance/in-place.js';
 import { blockersOf } from '../../core/rebalance/plan-blockers.js';
 import { idlePlanJob } from '../../wording/job-progress.js';
@@ -112,18 +111,9 @@ export async function changeTopology(
 ): Promise<TopologyView> {
   const described = known ?? (await client.describe());
   const request = { change, checks: 'strict', commit: false, dryRun: false, ...how } as const;
-  try {
-    return await client.askNode(describedEndpoint(described), (node, ms) =>
-      node.changeTopology(request, ms),
-    );
-  } catch (error) {
-    const reason = error instanceof KvError ? error.reason : undefined;
-    const isOlder =
-      ('host' in change && reason === 'lacks-hosts') ||
-      (isInPlace(change) && reason === 'lacks-in-place') ||
-      reason === 'unknown-action';
-    throw isOlder ? waitsForUpgrade([described.name]) : error;
-  }
+  return await client.askNode(describedEndpoint(described), (node, ms) =>
+    node.changeTopology(request, ms),
+  );
 }
 
 /** Previews, confirms, starts and watches a change. `--dry-run`, `--stage` and `--detach` stop earlier. */
@@ -141,9 +131,6 @@ export async function carryOut(session: PlanSession, request: PlanRequest): Prom
     await repeatPlan(session, shown, request);
     return;
   }
-  // An older node would ignore the decisions, and copy a namespace that is to be kept.
-  if (decisions !== undefined && shown.preview?.namespaces === undefined)
-    throw waitsForUpgrade([session.described.name]);
   const found = shown.preview?.checks ?? [];
   const blockers = blockersOf(found, checks);
   const hints = blockers.length === 0 ? [] : workarounds(found, request);

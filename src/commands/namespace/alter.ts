@@ -197,7 +197,6 @@ If the default level would come to depend on the link between data centres, add 
     ]);
     const changes = [...staged, ...(plan?.changes ?? []), ...(plan?.interrupted?.changes ?? [])];
     const found = (this.#previous = namespaceNamed(namespaces, name));
-    // An older node, which has only lww namespaces, would ignore the home.
     if (home !== undefined && found.mode !== 'serial')
       throw new KvError(
         'KV_WRONG_MODE',

@@ -16,6 +16,8 @@ export default class NodeShow extends ClientCommand {
     node: Args.string({ description: 'node name or id', ignoreStdin: true, required: true }),
   };
 
+  protected override readonly describesFirst = true;
+
   async run(): Promise<void> {
     const { flags, args } = await this.parse(NodeShow);
     const view = await this.withClient(flags, (client) => client.node(args.node));

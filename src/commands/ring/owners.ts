@@ -28,6 +28,8 @@ export default class RingOwners extends ClientCommand {
     offline: Flags.boolean({ summary: 'use only the ring; do not contact the replicas' }),
   };
 
+  protected override readonly describesFirst = true;
+
   async run(): Promise<void> {
     const { flags, args } = await this.parse(RingOwners);
     const key = parseKey(args.key, flags['key-encoding']);

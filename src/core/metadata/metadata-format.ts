@@ -63,12 +63,13 @@ const SINCE = {
   stagingDuringPlan: 7,
   replacementInPlace: 8,
   bucketSchedule: 8,
+  derivedReplication: 8,
   earlyPurge: 11,
 } as const;
 
 /**
- * Returns the oldest metadata format that supports a change. Older releases can read the log until
- * the cluster makes such a change. The newest formats are tested first, because a change that uses
+ * Returns the oldest metadata format that supports a change. The log keeps its format until the
+ * cluster makes such a change. The newest formats are tested first, because a change that uses
  * several additions needs the newest of them.
  */
 export function formatOf(change: MetadataChange): number {
@@ -81,7 +82,7 @@ export function formatOf(change: MetadataChange): number {
   if (change.kind === 'alter-namespace')
     return Math.max(FORMATS[change.kind], formatOfOptions(change));
   if (change.kind === 'stage-join' && change.alias !== undefined) return SINCE.replacementInPlace;
-  if (withoutDerived(change) !== change) return DERIVED_SINCE;
+  if (marksDerived(change)) return SINCE.derivedReplication;
   if (change.kind === 'schedule-backups' && change.schedule && usesBucket(change.schedule.order))
     return SINCE.bucketSchedule;
   if (change.kind === 'init' && change.initialNodes !== undefined) return SINCE.initialNodes;
@@ -98,16 +99,10 @@ export function formatOf(change: MetadataChange): number {
 /** A cluster below this format has only ever had `lww` namespaces. */
 export const MODES_SINCE = SINCE.modes;
 
-/** The first format that can mark a namespace's replication as derived. */
-export const DERIVED_SINCE = 8;
-
-/** Leaves out the marks of derived replication, which older nodes cannot read. */
-export function withoutDerived(change: MetadataChange): MetadataChange {
-  if (change.kind === 'stage-replication' && change.isDerived === true)
-    return { ...change, isDerived: undefined };
-  if (change.kind !== 'alter-and-begin' && change.kind !== 'remove-dc') return change;
-  if (!change.namespaces.some(({ isDerived }) => isDerived === true)) return change;
-  return { ...change, namespaces: change.namespaces.map(({ isDerived: _, ...edit }) => edit) };
+function marksDerived(change: MetadataChange): boolean {
+  if (change.kind === 'stage-replication') return change.isDerived === true;
+  if (change.kind !== 'alter-and-begin' && change.kind !== 'remove-dc') return false;
+  return change.namespaces.some(({ isDerived }) => isDerived === true);
 }
 
 /** The first format in which entries have an author and a time. */
@@ -118,7 +113,7 @@ export function formatOfEntry({ change, atMs }: MetadataEntry): number {
   return Math.max(formatOf(change), atMs === undefined ? 1 : ATTRIBUTED_SINCE);
 }
 
-/** Adds the author and time to an entry, unless that alone would lock older nodes out of the log. */
+/** Adds the author and time to an entry, unless that alone would raise the log's format. */
 export function withAuthor(
   { minFormat }: ClusterMetadata,
   entry: MetadataEntry,

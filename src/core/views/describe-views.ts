@@ -4,7 +4,7 @@ import type { LivenessState } from './node-views.js';
 
 /** The options of `Describe`. */
 export interface DescribeQuery {
-  /** The node first learns what a majority of the voters has applied. Release 0.2.0 ignores it. */
+  /** The node first learns what a majority of the voters has applied. */
   readonly sync?: boolean | undefined;
 }
 
@@ -23,11 +23,11 @@ export interface DescribeView {
   readonly namespaces: readonly DescribedNamespace[];
   /** Absent before metadata format 6. */
   readonly formats?: Formats | undefined;
-  /** The node's time, in ms since 1970. Absent before release 0.3.0. */
+  /** The node's time, in ms since 1970. */
   readonly atMs?: number | undefined;
   /** Set only if a router passed this response on: the router's data centre. */
   readonly routerDc?: string | undefined;
-  /** Set while a restore by node is unfinished. Absent before release 0.7.0. */
+  /** Set while a restore by node is unfinished. */
   readonly restoring?: boolean | undefined;
   /** The security stage, so that a new node can decline to join an open cluster. */
   readonly stage?: string | undefined;
@@ -46,11 +46,10 @@ export interface Formats {
 /** The namespace details that a routing client needs. */
 interface DescribedNamespace extends ModeView {
   readonly name: string;
-  /** Releases before 0.7.0 omit it. */
   readonly id?: number | undefined;
   /** Replicas per data centre, capped by its node count. */
   readonly copies: Readonly<Record<string, number>>;
-  /** The level of a request that names none. Releases before 0.9.0 omit it. */
+  /** The level of a request that names none. */
   readonly defaultLevel?: string | undefined;
 }
 

@@ -119,7 +119,6 @@ export interface NodeReport extends RepairReport {
   /** Present while versions are ahead of the clock, after the clocks were set back. */
   readonly versionLeadMs?: number | undefined;
   readonly diskFreeBytes?: number | undefined;
-  /** Absent from older nodes. */
   readonly diskReserveBytes?: number | undefined;
   /** Space that the node holds besides its records, largest first. */
   readonly pinned: readonly PinnedSpace[];
@@ -138,18 +137,15 @@ export interface NodeReport extends RepairReport {
   readonly notUp?: ReadonlyMap<string, LivenessState> | undefined;
   /** Hints stored for other nodes. */
   readonly hints: readonly HintReport[];
-  /**
-   * False until hints from before the restart are counted, so `hints` may be incomplete. Undefined
-   * for older releases.
-   */
+  /** False until hints from before the restart are counted, so `hints` may be incomplete. */
   readonly hintsRecovered?: boolean | undefined;
   /** Dirty slots, which need repair because their hints were dropped. */
   readonly repairMarkedSlots: number;
   /** Keys on this node with more than one value; absent unless a namespace is in siblings mode. */
   readonly keysWithSiblings?: number | undefined;
-  /** What this node stores of each namespace. Absent from older nodes. */
+  /** What this node stores of each namespace. */
   readonly usage?: UsageView | undefined;
-  /** Certificates and connections; absent from older nodes. */
+  /** Certificates and connections. */
   readonly security?: SecurityReport | undefined;
   /** Why audit records are late or lost. */
   readonly auditProblem?: string | undefined;
@@ -157,19 +153,19 @@ export interface NodeReport extends RepairReport {
   readonly diskStalled?: boolean | undefined;
   /** True if the node serves, but is still too busy after its start to stand in for a peer. */
   readonly warmingUp?: boolean | undefined;
-  /** Absent if the node knows of no running job, and from older nodes. */
+  /** Absent if the node knows of no running job. */
   readonly jobs?: ReportedJobs | undefined;
-  /** Present while the node gives space back. Absent before 0.8.0. */
+  /** Present while the node gives space back. */
   readonly cleanups?: CleanupsView | undefined;
-  /** Time since the last full scrub ended. Undefined before the first, and from older nodes. */
+  /** Time since the last full scrub ended. Undefined before the first. */
   readonly scrubAgeMs?: number | undefined;
   /** How long ago the current scrub should have ended. Undefined unless it is late. */
   readonly scrubOverdueMs?: number | undefined;
-  /** Present while background work yields to the node's clients. Absent before 0.7.0. */
+  /** Present while background work yields to the node's clients. */
   readonly throttling?: { readonly rows: readonly ThrottledWork[] } | undefined;
   /** Always absent; use `throttling`. It stays because 0.6.0 declared it. */
   readonly throttled?: readonly ThrottledWork[] | undefined;
-  /** Present while a backlog of upkeep grows or slows the writers. Absent before 0.7.0. */
+  /** Present while a backlog of upkeep grows or slows the writers. */
   readonly backlogs?: { readonly rows: readonly BacklogView[] } | undefined;
   /** Damage found in the node's store. */
   readonly damage: DamageReport;
@@ -181,13 +177,13 @@ export interface NodeReport extends RepairReport {
   readonly planWaitsFor?: string | undefined;
   /** Time since the plan last made progress. 0 unless this node is the driver. */
   readonly planStalledMs?: number | undefined;
-  /** The rate of the last plan that this node has measured. Absent before 0.8.0. */
+  /** The rate of the last plan that this node has measured. */
   readonly measuredRate?: MeasuredRate | undefined;
   /** Absent unless healing is on and this node decides. */
   readonly healing?: HealingView | undefined;
   /** The new nodes that wait to replace the members of their names; absent if there are none. */
   readonly claims?: { readonly nodes: readonly NodeDescriptor[] } | undefined;
-  /** The node's own `--rack`, which need not be its rack in the cluster. Absent from older nodes. */
+  /** The node's own `--rack`, which need not be its rack in the cluster. */
   readonly startedRack?: string | undefined;
   /** Absent unless the node listens for Redis clients. */
   readonly redis?: RedisReport | undefined;

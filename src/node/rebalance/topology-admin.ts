@@ -7,9 +7,8 @@ import type {
   NodeDescriptor,
 } from '../../core/metadata/cluster-metadata.js';
 import { clusterViewOf, type ClusterView } from '../../core/metadata/cluster-view.js';
-import { formatOf, DERIVED_SINCE, withoutDerived } from '../../core/metadata/metadata-format.js';
+import { formatOf } from '../../core/metadata/metadata-format.js';
 import { forgottenIn } from '../../core/rebalance/forgotten.js';
-import { isInPlace } from '../../core/rebalance/in-place.js';
 import { blockersOf } from '../../core/rebalance/plan-blockers.js';
 import { beginPlan } from '../../core/rebalance/plan-entries.js';
 import type { PlanProgress } from '../../core/rebalance/plan-views.js';
@@ -31,12 +30,7 @@ import { allSteps, type Steps } from '../../stdx/steps.js';
 import { joinedView } from '../joined-view.js';
 import type { RecoveryRequest } from '../metadata/log-recovery.js';
 import { claimantsIn } from '../metadata/name-claims.js';
-import {
-  admitFormat,
-  olderThan,
-  refuseOlder,
-  refuseUnreadable,
-} from '../metadata/older-members.js';
+import { admitFormat } from '../metadata/older-members.js';
 import type { ContextParts, LivenessService } from '../services.js';
 import { checkReplicasRemain } from './check-replicas-remain.js';
 import { editsFor } from './dc-decisions.js';
@@ -100,8 +94,6 @@ interface RequestContext {
   readonly request: TopologyChangeRequest;
   readonly inputs: CheckInputs;
   readonly leftMs: () => number;
-  /** Adapts an entry to the oldest live member. */
-  readonly readable: (entry: MetadataChange) => MetadataChange;
   readonly by: Requester | undefined;
 }
 
@@ -169,9 +161,8 @@ export class TopologyAdmin {
     const leftMs = (): number => Math.max(1, endMs - clock.monotonicMs());
     const { change: wanted, commit, decisions } = request;
     const inputs = { ...(await this.#collectInputs()), decisions };
-    const readable = await this.#chooseAdapter(wanted);
     if (inputs.reports.size > VIEW_LIMITS.rowsAtOnce) await nextTurn(clock);
-    const context = { request, inputs, leftMs, by, readable };
+    const context = { request, inputs, leftMs, by };
     const before = this.#current().metadata;
     if ('dc' in wanted) return await this.#changeDc(wanted, context);
     if (wanted.action === 'recover') {
@@ -194,7 +185,7 @@ export class TopologyAdmin {
 
   /** Tries a request on the current metadata, and then appends its entries. */
   async #changeLogged(logged: LoggedRequest, context: RequestContext): Promise<TopologyView> {
-    const { request, inputs, readable, by } = context;
+    const { request, inputs, by } = context;
     const { change: wanted, commit } = logged;
     const before = this.#current().metadata;
     if (commit) refuseOtherStaged(before, wanted, inputs);
@@ -203,7 +194,7 @@ export class TopologyAdmin {
     const tried = this.#entriesOf(before, logged)
       .filter((change) => !isDone(before, change))
       .reduce(
-        (state, change) => tryOut(state, readable(withDecisions(state, change, request.decisions))),
+        (state, change) => tryOut(state, withDecisions(state, change, request.decisions)),
         before,
       );
     if (PLANS.has(wanted.action)) refuseDeadEnd(tried);
@@ -219,10 +210,10 @@ export class TopologyAdmin {
     const decide = (view: ClusterView, change: MetadataChange): MetadataChange | undefined => {
       const state = view.metadata;
       checks.again?.(view, change);
-      if (!isStart(change)) return isDone(state, change) ? undefined : readable(change);
+      if (!isStart(change)) return isDone(state, change) ? undefined : change;
       // The plan that was to be interrupted may have ended since the trial.
       const start = change.kind === 'begin-plan' ? change : startEntryOf(state);
-      const entry = readable(withDecisions(state, start, request.decisions));
+      const entry = withDecisions(state, start, request.decisions);
       return checkedStart(state, entry, { ...request, expected });
     };
     await this.#append(this.#entriesOf(before, logged), decide, context);
@@ -232,7 +223,6 @@ export class TopologyAdmin {
   #checksFor(wanted: LoggedChange, { request, inputs }: RequestContext): ActionChecks {
     const current = this.#current();
     const before = current.metadata;
-    if (isInPlace(wanted)) return { first: () => refuseUnreadable(this.#parts, before, 'inPlace') };
     if (wanted.action === 'resume') return { first: () => refuseEarlyResume(before, inputs) };
     if (wanted.action === 'cancel')
       return {
@@ -269,24 +259,11 @@ export class TopologyAdmin {
       }
   }
 
-  /**
-   * Returns the function that adapts an entry to the oldest live member. If one is too old for the
-   * `isDerived` mark, the mark is dropped, so that the plan need not wait for an upgrade.
-   */
-  async #chooseAdapter(change: TopologyChange): Promise<RequestContext['readable']> {
-    const mayMark = 'dc' in change || PLANS.has(change.action);
-    const older = mayMark
-      ? await olderThan(this.#parts, this.#current().metadata, DERIVED_SINCE)
-      : [];
-    return older.length === 0 ? (entry) => entry : withoutDerived;
-  }
-
   async #recover(isMinorityMeant: boolean, context: RequestContext): Promise<void> {
     const { request, inputs, leftMs, by } = context;
     refuseShutOut(this.#current().metadata.voters, this.#parts);
     const abstains = (id: NodeId): boolean => this.#parts.liveness.abstains?.(id) === true;
     const after = afterLostVoters(this.#current(), { abstains, ...inputs }, isMinorityMeant);
-    await refuseOlder(this.#parts, after.participants, ({ wireMax }) => wireMax >= 2);
     if (!request.dryRun) await this.#parts.recover({ by, ...after }, leftMs());
   }
 
@@ -307,7 +284,7 @@ export class TopologyAdmin {
     const own = isLost ? abandonChecks(before, dc, context.inputs) : [handOverCheck(dc)];
     const removal = action === 'add-dc' ? undefined : { dc, checks: own };
     const inputs = { ...context.inputs, removal };
-    const tried = tryOut(before, context.readable(entry));
+    const tried = tryOut(before, entry);
     refuseDeadEnd(tried);
     await admitFormat(this.#parts, before, { format: tried.minFormat, by });
     const shown = await this.#viewOf(tried, inputs);
@@ -320,7 +297,7 @@ export class TopologyAdmin {
       const now = dcEntryOf(metadata, change, request.decisions);
       return typeof now === 'string'
         ? undefined
-        : checkedStart(metadata, context.readable(now), { ...request, expected });
+        : checkedStart(metadata, now, { ...request, expected });
     };
     const { metadata } = await this.#parts.metadata.change(decide, leftMs(), by);
     return await this.#viewOf(metadata, context.inputs);

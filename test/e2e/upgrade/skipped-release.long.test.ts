@@ -32,7 +32,7 @@ describe.each(['0.8.0', '0.4.0'] as const)('a cluster of release %s', (release) 
     });
   });
 
-  it.each(['get k', 'put k new', 'status', 'namespace create a', 'cluster upgrade'])(
+  it.each(['get k', 'put k new', 'scan', 'hot', 'status', 'namespace create a', 'cluster upgrade'])(
     'is refused by kv %s',
     async (line) => {
       const { code, stderr } = await stage.command([...line.split(' '), '-e', at('n1')]);

@@ -69,7 +69,7 @@ export interface ForwardResponse {
     /** The target returned an error or was unreachable. */
     { readonly $case: "failed"; readonly value: Error }
     | //
-    /** Name of the target, if its release does not support forwarding. Nothing was sent. */
+    /** Never sent. */
     { readonly $case: "tooOld"; readonly value: string }
     | undefined;
 }
@@ -80,16 +80,13 @@ export interface DescribeRequest {
   readonly knownEpoch?:
     | number
     | undefined;
-  /**
-   * First learn what a majority of the voters has applied, or fail with KV_NO_VOTER_MAJORITY.
-   * Ignored before release 0.3.0.
-   */
+  /** First learn what a majority of the voters has applied, or fail with KV_NO_VOTER_MAJORITY. */
   readonly sync?:
     | boolean
     | undefined;
   /**
-   * The digests of the parts that the caller has, or empty if it has none. Asks for a response with
-   * `parts`, and overrides `known_epoch`. Ignored before release 0.4.0.
+   * The digests of the parts that the caller has, or empty if it has none. Asks for a response with `parts`,
+   * and overrides `known_epoch`.
    */
   readonly knownDigests?: Uint8Array | undefined;
 }
@@ -111,7 +108,7 @@ export interface DescribeResponse {
   readonly formats?:
     | Formats
     | undefined;
-  /** The node's clock, as Unix time in milliseconds. Absent before release 0.3.0. */
+  /** The node's clock, as Unix time in milliseconds. */
   readonly atMs?:
     | number
     | undefined;
@@ -127,7 +124,7 @@ export interface DescribeResponse {
   readonly parts?:
     | DescribedParts
     | undefined;
-  /** Set while a restore by node is unfinished. Absent before 0.7.0. */
+  /** Set while a restore by node is unfinished. */
   readonly restoring?:
     | boolean
     | undefined;
@@ -202,11 +199,11 @@ export interface DescribedNamespace {
   readonly home?:
     | string
     | undefined;
-  /** A new namespace with the name of a dropped one has another id. Releases before 0.7.0 omit it. */
+  /** A new namespace with the name of a dropped one has another id. */
   readonly id?:
     | number
     | undefined;
-  /** The level of a request that names none. Releases before 0.9.0 omit it. */
+  /** The level of a request that names none. */
   readonly defaultLevel?: string | undefined;
 }
 
@@ -605,10 +602,7 @@ export interface NodeReport {
   /** Target interval between repairs of each range. */
   readonly repairCycleMs: number;
   /** Present while the node recovers from an accepted data loss. */
-  readonly recovery?:
-    | Recovery
-    | undefined;
-  /** Absent from older nodes. */
+  readonly recovery?: Recovery | undefined;
   readonly damage?:
     | Damage
     | undefined;
@@ -631,30 +625,24 @@ export interface NodeReport {
   readonly claims?:
     | NameClaims
     | undefined;
-  /** The node's own --rack, which need not be its rack in the cluster. Absent from older nodes. */
+  /** The node's own --rack, which need not be its rack in the cluster. */
   readonly startedRack?:
     | string
     | undefined;
-  /**
-   * False until the node has counted hints from earlier runs, so `hints` may be incomplete. Absent
-   * from older nodes.
-   */
+  /** False until the node has counted hints from earlier runs, so `hints` may be incomplete. */
   readonly hintsRecovered?:
     | boolean
     | undefined;
-  /** Approximate size of the records on disk. Absent from older nodes. */
+  /** Approximate size of the records on disk. */
   readonly diskBytes?:
     | number
     | undefined;
-  /** Record log statistics. Absent from older nodes. */
+  /** Record log statistics. */
   readonly log?:
     | ValueLog
     | undefined;
   /** Keys on this node with more than one value. Absent unless a namespace is in siblings mode. */
-  readonly keysWithSiblings?:
-    | number
-    | undefined;
-  /** Absent from older nodes. */
+  readonly keysWithSiblings?: number | undefined;
   readonly security?:
     | SecurityReport
     | undefined;
@@ -670,18 +658,18 @@ export interface NodeReport {
   readonly warmingUp?:
     | boolean
     | undefined;
-  /** Absent if the node knows of no running job, and from older nodes. */
+  /** Absent if the node knows of no running job. */
   readonly jobs?:
     | ReportedJobs
     | undefined;
-  /** What this node stores of each namespace. Absent from older nodes. */
+  /** What this node stores of each namespace. */
   readonly usage?:
     | Usage
     | undefined;
-  /** The free space below which the node rejects writes. Absent from older nodes. */
+  /** The free space below which the node rejects writes. */
   readonly diskReserveBytes?: number | undefined;
   readonly pinned: readonly PinnedSpace[];
-  /** Time since the last full scrub ended. Absent before the first, and from older nodes. */
+  /** Time since the last full scrub ended. Absent before the first. */
   readonly scrubAgeMs?:
     | number
     | undefined;
@@ -689,11 +677,11 @@ export interface NodeReport {
   readonly scrubOverdueMs?:
     | number
     | undefined;
-  /** Present while background work yields to the node's clients. Absent before 0.7.0. */
+  /** Present while background work yields to the node's clients. */
   readonly throttling?:
     | Throttling
     | undefined;
-  /** Present while a backlog of upkeep grows or slows the writers. Absent before 0.7.0. */
+  /** Present while a backlog of upkeep grows or slows the writers. */
   readonly backlogs?:
     | Backlogs
     | undefined;
@@ -779,7 +767,6 @@ export interface SecurityReport_Certificate {
   /** The fingerprint of its authority. */
   readonly authority: string;
   readonly expiresAtMs: number;
-  /** Absent from older nodes. */
   readonly validFromMs?: number | undefined;
 }
 
@@ -790,11 +777,10 @@ export interface SecurityReport_Authority {
   readonly expiresAtMs: number;
   /** Inbound connections with a certificate from this authority. */
   readonly connections: number;
-  /** Absent from older nodes. */
   readonly validFromMs?:
     | number
     | undefined;
-  /** Stays the same when an authority is renewed with its key. Absent from older nodes. */
+  /** Stays the same when an authority is renewed with its key. */
   readonly keyId?: string | undefined;
 }
 
@@ -810,7 +796,6 @@ export interface SecurityReport_RouterCertificate {
   readonly authority: string;
   readonly expiresAtMs: number;
   readonly workers: number;
-  /** Absent from older nodes. */
   readonly validFromMs?: number | undefined;
 }
 
@@ -1146,7 +1131,7 @@ export interface GossipNode {
   /** How many nodes report this node as up, and how many replied. */
   readonly upIn: number;
   readonly askedIn: number;
-  /** For a node that is down: whether it announced its stop or was removed. Absent before 0.5.0. */
+  /** For a node that is down: whether it announced its stop or was removed. */
   readonly hasLeft?: boolean | undefined;
 }
 
@@ -1287,7 +1272,7 @@ export interface Figure {
 export interface EventsRequest {
   /** Number of most recent events to return. 0 returns all retained events. */
   readonly limit: number;
-  /** Replaces `limit`. Releases before 0.3.0 ignore it. */
+  /** Replaces `limit`. */
   readonly selection?: EventSelection | undefined;
 }
 
@@ -1315,10 +1300,7 @@ export interface Event {
   /** One of: info, warn, bad. */
   readonly severity: string;
   readonly message: string;
-  /**
-   * For gossip events: up, suspect, down or restarted. For metadata events: plan or entry. Absent
-   * before 0.5.0.
-   */
+  /** For gossip events: up, suspect, down or restarted. For metadata events: plan or entry. */
   readonly reason?:
     | string
     | undefined;
@@ -1342,7 +1324,6 @@ export interface StorageResponse {
   /** Present while the node recovers from an accepted data loss. */
   readonly recovery?: Recovery | undefined;
   readonly pinned: readonly PinnedSpace[];
-  /** Absent from nodes before 0.8.0. */
   readonly cleanups?: Cleanups | undefined;
 }
 
@@ -1376,18 +1357,15 @@ export interface Shard {
   readonly rotten:
     | RottenCopies
     | undefined;
-  /**
-   * The record log, which holds the values. If present, `levels` describes its index. Absent from
-   * older nodes.
-   */
+  /** The record log, which holds the values. If present, `levels` describes its index. */
   readonly log?:
     | ValueLog
     | undefined;
-  /** The stored size of the records over `load_bytes`. Absent from older nodes. */
+  /** The stored size of the records over `load_bytes`. */
   readonly compressionRatio?:
     | number
     | undefined;
-  /** Absent while they are being counted, and from older nodes. */
+  /** Absent while they are being counted. */
   readonly tombstones?: TombstoneUsage | undefined;
 }
 
@@ -1420,7 +1398,7 @@ export interface ValueLog {
   readonly savedBytes?: number | undefined;
 }
 
-/** Progress in moving values written by an older release into the log. */
+/** Progress in moving values of data format 1 into the log. */
 export interface LogMigration {
   /** An estimate. */
   readonly leftBytes: number;
@@ -1506,7 +1484,7 @@ export interface NamespaceTombstones {
   readonly floorMs: number;
   /** The ranges with the lowest watermarks. */
   readonly ranges: readonly HeldRange[];
-  /** As in `TombstoneUsage`. Absent while they are being counted, and from older nodes. */
+  /** As in `TombstoneUsage`. Absent while they are being counted. */
   readonly expired?: number | undefined;
   readonly deletes?: number | undefined;
   readonly bytes?:
@@ -1574,7 +1552,7 @@ export interface GridVerdict {
 }
 
 export interface NamespacesRequest {
-  /** Include namespaces of every mode. Otherwise only lww ones are listed, because older clients reject other modes. */
+  /** Include namespaces of every mode. Otherwise only lww ones are listed. */
   readonly allModes: boolean;
 }
 
@@ -1661,11 +1639,8 @@ export interface NamespaceRestore {
 
 export interface ChangeNamespaceRequest {
   /**
-   * One of: create, create-serial, create-siblings, alter, drop. The mode is part of the action so
-   * that an older node refuses it instead of creating an lww namespace. For the same reason,
-   * add the suffix `-with-limits` if `limit` or `key_limit` is present, and then
-   * `-with-compression` if `compression` is, `-with-changes` if a `changes_` field is, and
-   * `-with-grace` if `grace_ms` is.
+   * One of: create, create-serial, create-siblings, alter, drop. The suffixes `-with-limits`,
+   * `-with-compression`, `-with-changes` and `-with-grace` are ignored.
    */
   readonly action: string;
   readonly name: string;
@@ -1827,13 +1802,9 @@ export interface PlanPreview {
   readonly movedMs: number;
   readonly nodes: readonly PlanNode[];
   readonly checks: readonly PlanCheck[];
-  /** Ranges whose records are copied to another node. Absent from older nodes. */
-  readonly copiedRanges?:
-    | number
-    | undefined;
-  /** Empty from older nodes. */
+  /** Ranges whose records are copied to another node. */
+  readonly copiedRanges?: number | undefined;
   readonly namespaces: readonly PlanNamespace[];
-  /** Absent from older nodes. */
   readonly movedRecords?:
     | number
     | undefined;
@@ -2053,7 +2024,6 @@ export interface WatchTick {
     | undefined;
   /** Events since the previous tick. */
   readonly events: readonly Event[];
-  /** Absent before 0.4.0. */
   readonly activity?: GossipActivity | undefined;
 }
 
@@ -2102,7 +2072,7 @@ export interface NamespaceUsage {
   readonly feedBytes?:
     | number
     | undefined;
-  /** Absent while they are being counted, and from older nodes. */
+  /** Absent while they are being counted. */
   readonly tombstones?: TombstoneUsage | undefined;
 }
 
@@ -17753,7 +17723,7 @@ export const AdminService = {
     responseSerialize: (value: TombstonesResponse): Buffer => Buffer.from(TombstonesResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): TombstonesResponse => TombstonesResponse.decode(value),
   },
-  /** Returns this node's settings and metrics. Since release 0.4.0. */
+  /** Returns this node's settings and metrics. */
   diagnostics: {
     path: "/kv.v1.Admin/Diagnostics" as const,
     requestStream: false as const,
@@ -17814,7 +17784,7 @@ export const AdminService = {
       Buffer.from(ChangeNamespaceResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ChangeNamespaceResponse => ChangeNamespaceResponse.decode(value),
   },
-  /** Shows or changes the cluster's settings. Since release 0.6.0. */
+  /** Shows or changes the cluster's settings. */
   settings: {
     path: "/kv.v1.Admin/Settings" as const,
     requestStream: false as const,
@@ -17975,7 +17945,7 @@ export interface AdminServer extends UntypedServiceImplementation {
   storage: handleUnaryCall<StorageRequest, StorageResponse>;
   /** Reports the tombstones on this node and why they have not been purged. */
   tombstones: handleUnaryCall<TombstonesRequest, TombstonesResponse>;
-  /** Returns this node's settings and metrics. Since release 0.4.0. */
+  /** Returns this node's settings and metrics. */
   diagnostics: handleUnaryCall<DiagnosticsRequest, DiagnosticsResponse>;
   /** Returns the slowest recent requests of the receiving node, and of the routers that report to it. */
   slow: handleUnaryCall<SlowQuery, SlowRequests>;
@@ -17986,7 +17956,7 @@ export interface AdminServer extends UntypedServiceImplementation {
   namespaces: handleUnaryCall<NamespacesRequest, NamespacesResponse>;
   /** Returns after the change is committed, waiting briefly for all responding nodes to learn it. */
   changeNamespace: handleUnaryCall<ChangeNamespaceRequest, ChangeNamespaceResponse>;
-  /** Shows or changes the cluster's settings. Since release 0.6.0. */
+  /** Shows or changes the cluster's settings. */
   settings: handleUnaryCall<SettingsRequest, SettingsResponse>;
   /** Returns the staged and running topology changes. */
   topology: handleUnaryCall<TopologyRequest, TopologyResponse>;
@@ -18189,7 +18159,7 @@ export interface AdminClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: TombstonesResponse) => void,
   ): ClientUnaryCall;
-  /** Returns this node's settings and metrics. Since release 0.4.0. */
+  /** Returns this node's settings and metrics. */
   diagnostics(
     request: DiagnosticsRequest,
     callback: (error: ServiceError | null, response: DiagnosticsResponse) => void,
@@ -18281,7 +18251,7 @@ export interface AdminClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ChangeNamespaceResponse) => void,
   ): ClientUnaryCall;
-  /** Shows or changes the cluster's settings. Since release 0.6.0. */
+  /** Shows or changes the cluster's settings. */
   settings(
     request: SettingsRequest,
     callback: (error: ServiceError | null, response: SettingsResponse) => void,

@@ -193,10 +193,7 @@ export interface Write {
   readonly ttlMs?:
     | number
     | undefined;
-  /**
-   * For put, instead of `ttl_ms`: Unix time in milliseconds. A time that has passed deletes the key.
-   * Release 0.2.0 ignores this field and the next two.
-   */
+  /** For put, instead of `ttl_ms`: Unix time in milliseconds. A time that has passed deletes the key. */
   readonly expiresAtMs?:
     | number
     | undefined;
@@ -317,7 +314,7 @@ export interface WriteResponse {
   readonly overwrittenBy?:
     | Uint8Array
     | undefined;
-  /** The code of each warning, from docs/reference/errors.md. Empty before 0.5.0. */
+  /** The code of each warning, from docs/reference/errors.md. */
   readonly warningCodes: readonly string[];
 }
 
@@ -400,7 +397,7 @@ export interface Op {
   /** Only from a router: the proof and the address of its client. See logins.proto. */
   readonly callerProof: string;
   readonly callerAddress: string;
-  /** As in Write. Siblings mode has them from release 0.6.0. */
+  /** As in Write. */
   readonly expiresAtMs?: number | undefined;
   readonly neverExpires?: boolean | undefined;
   readonly snapshot?:
@@ -425,7 +422,7 @@ export interface DirectPart {
   readonly replicas: number;
   /** The number of replies that the client waits for. */
   readonly needed: number;
-  /** Ignored. Release 0.7.0 sends a time that includes the client's own delays. */
+  /** Ignored. */
   readonly waitedUs?:
     | number
     | undefined;
@@ -539,10 +536,7 @@ export interface Error {
   readonly limitScope?:
     | string
     | undefined;
-  /**
-   * Tells apart the errors of one code; see docs/reference/protocol.md. Empty if the code says it all, and
-   * absent before 0.5.0.
-   */
+  /** Tells apart the errors of one code; see docs/reference/protocol.md. Empty if the code says it all. */
   readonly reason?:
     | string
     | undefined;
@@ -574,7 +568,7 @@ export interface LoadProgress {
   readonly leftMs?:
     | number
     | undefined;
-  /** The name of the new cluster, and the id that this node proposes for it. Absent before 0.7.0. */
+  /** The name of the new cluster, and the id that this node proposes for it. */
   readonly cluster?: string | undefined;
   readonly clusterId?: string | undefined;
 }
@@ -596,7 +590,7 @@ export interface ReplicaReply {
   readonly detail?:
     | string
     | undefined;
-  /** For a replica that is down: for how long. Absent before 0.5.0. */
+  /** For a replica that is down: for how long. */
   readonly downMs?: number | undefined;
 }
 
@@ -622,7 +616,7 @@ export interface TraceStep {
   /** Absent if the step did not finish. */
   readonly tookMs?: number | undefined;
   readonly note: string;
-  /** The replica was not alive, so nothing was sent to it. Absent before 0.5.0. */
+  /** The replica was not alive, so nothing was sent to it. */
   readonly unsent?: boolean | undefined;
 }
 
@@ -702,7 +696,7 @@ export interface ScanRequest {
   /** Ends the stream after this many entries, or pages. 0: no limit. */
   readonly limit: number;
   readonly maxPages: number;
-  /** Without a cursor: skips the keys with a lower token. Release 0.2.0 ignores it. */
+  /** Without a cursor: skips the keys with a lower token. */
   readonly fromToken?: number | undefined;
 }
 

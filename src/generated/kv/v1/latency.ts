@@ -35,7 +35,7 @@ export interface LatencyResponse {
   readonly findings: readonly LatencyFinding[];
   readonly nodes: readonly NodeLatency[];
   readonly uncounted: readonly UncountedNode[];
-  /** Absent if no attempt failed, and from older nodes. */
+  /** Absent if no attempt failed. */
   readonly failures?:
     | FailedAttempts
     | undefined;
@@ -160,7 +160,7 @@ export interface LatencyFigures {
   readonly remoteReplyMs: number;
   /** The attempts that failed or were rejected. A failed condition is an answer, and is not listed. */
   readonly errors: readonly ErrorCount[];
-  /** The time since the longest stall ended. Absent without one, and from older nodes. */
+  /** The time since the longest stall ended. Absent without one. */
   readonly longestStallAgeMs?:
     | number
     | undefined;

@@ -16,7 +16,7 @@ export interface SettingsRequest {
   readonly values: { [key: string]: string };
   /** Runs the checks and returns the result, but changes nothing. */
   readonly dryRun: boolean;
-  /** Finishes the upgrade, which turns the early purge on and rules out a return to release 0.8.0. */
+  /** Finishes the upgrade, which turns the early purge on and raises the metadata format for good. */
   readonly finishesUpgrade?: boolean | undefined;
 }
 

@@ -64,7 +64,7 @@ export interface SlowRequest {
   readonly clientName?:
     | string
     | undefined;
-  /** The id of the namespace that had the name then, or 0 if none had. Releases before 0.7.0 omit it. */
+  /** The id of the namespace that had the name then, or 0 if none had. */
   readonly namespaceId?: number | undefined;
 }
 
