@@ -27,7 +27,7 @@ export default class Export extends ClientCommand {
 
   static override readonly description = `\`kv import\` reads the result back byte for byte, with expiry times and siblings. Binary data is written as base64. In CSV and TSV, text that a spreadsheet would run as a formula gets a leading apostrophe, which the import removes.
 
-The file appears only when it is complete. If it replaces a file ten times its size, or has no keys, the old file stays as FILE.replaced, or as FILE.replaced.2 and so on if a much larger file has that name. An export is not a snapshot: it may or may not include writes made while it runs.`;
+The file appears only when it is complete, and only its owner can read it. If it replaces a file ten times its size, or has no keys, the old file stays as FILE.replaced, or as FILE.replaced.2 and so on if a much larger file has that name. An export is not a snapshot: it may or may not include writes made while it runs.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> -n shop -o shop.jsonl',

@@ -173,7 +173,7 @@ Exits with 3 if any key is not found. Exits with 4 if a key has several siblings
       return;
     }
     try {
-      await writeFile(file, printableValue(item, form));
+      await writeFile(file, printableValue(item, form), { mode: 0o600 });
     } catch (cause) {
       const message = errorMessage(cause);
       throw new KvError('KV_IO_FAILED', `cannot write ${file}: ${message}`, { cause });

@@ -6,14 +6,13 @@ import { fileError } from './file-errors.js';
 
 /**
  * Writes a file under a temporary name and renames it when `fill` has finished, so the path never
- * holds part of the content. A device or named pipe is written directly. A file that is replaced keeps
- * its mode, and a new one gets `newMode`.
+ * holds part of the content. A device or named pipe is written directly. Only the owner can read the
+ * file, unless it replaces one that was shared with a group and nobody else.
  * @throws KvError KV_IO_FAILED, ReaderGone, or what `fill` throws
  */
 export async function writeAtomically<T>(
   path: string,
   fill: (write: (text: string | Uint8Array) => Promise<void>) => Promise<T>,
-  newMode = 0o666,
 ): Promise<T> {
   const fail = (cause: unknown): never => {
     if ((cause as NodeJS.ErrnoException).code === 'EPIPE') throw new ReaderGone();
@@ -34,7 +33,7 @@ export async function writeAtomically<T>(
     // Replace the target of a symbolic link, not the link.
     const target = old === undefined ? path : await realpath(path);
     const draft = uniqueDraft(target, 'partial');
-    const mode = (old?.mode ?? newMode) & 0o777;
+    const mode = old !== undefined && (old.mode & 0o007) === 0 ? old.mode & 0o770 : 0o600;
     return await writeViaDraft(target, { draft, mode, sync: 'if-supported' }, fillFile);
   } catch (error) {
     if (error === fillError) throw error;

@@ -121,7 +121,8 @@ export class ImportJournal {
     };
     try {
       const { path } = await placeOf(progressPath);
-      await writeViaDraft(path, { draft: uniqueDraft(path, 'partial'), sync: 'never' }, (file) =>
+      const draft = uniqueDraft(path, 'partial');
+      await writeViaDraft(path, { draft, mode: 0o600, sync: 'never' }, (file) =>
         file.writeFile(`${JSON.stringify(checkpoint)}\n`),
       );
     } catch (cause) {

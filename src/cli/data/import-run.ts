@@ -178,16 +178,15 @@ function rejectedPlaces(
   given: string | undefined,
   isDevice: boolean,
 ): readonly Omit<RejectedOptions, 'isInput' | 'warn'>[] {
-  const mode = parts.reduce((all, { profile }) => all & (profile?.stats.mode ?? 0), 0o666) | 0o600;
   const taken = new Set<string>();
-  let last = { wanted: '', rejectedHeader: '', rejectedPath: '', mode };
+  let last = { wanted: '', rejectedHeader: '', rejectedPath: '' };
   return parts.map((part, at) => {
     const wanted = given ?? defaultRejectedPath(part);
     const { rejectedHeader } = part;
     if (wanted === last.wanted && (isDevice || rejectedHeader === last.rejectedHeader)) return last;
     const rejectedPath = taken.has(wanted) ? `${wanted}-${at + 1}` : wanted;
     taken.add(wanted);
-    return (last = { wanted, rejectedHeader, rejectedPath, mode });
+    return (last = { wanted, rejectedHeader, rejectedPath });
   });
 }
 

@@ -1,6 +1,6 @@
 import { createHash, type Hash } from 'node:crypto';
 import { createReadStream, type Stats } from 'node:fs';
-import { open, stat, truncate, type FileHandle } from 'node:fs/promises';
+import { open, rm, stat, truncate, type FileHandle } from 'node:fs/promises';
 import { unlessMissing } from '../../host/file-errors.js';
 import { fileError } from './file-errors.js';
 import { candidatePaths, numberedPath } from './numbered-paths.js';
@@ -16,8 +16,6 @@ export interface RejectedState {
 export interface RejectedOptions {
   readonly rejectedPath: string;
   readonly rejectedHeader: string;
-  /** The permissions of the file, which holds the input's data. */
-  readonly mode: number;
   readonly isInput: (file: Stats) => boolean;
   readonly warn: (text: string) => Promise<void>;
 }
@@ -103,7 +101,7 @@ export class RejectedFile {
   }
 
   async #create(): Promise<FileHandle> {
-    const { rejectedPath, mode, isInput, warn } = this.#options;
+    const { rejectedPath, isInput, warn } = this.#options;
     for (const [number, path] of candidatePaths(rejectedPath)) {
       const old = await unlessMissing(stat(path));
       const hasContent = old?.isFile() === true && old.size > 0;
@@ -113,7 +111,9 @@ export class RejectedFile {
         await warn(
           `${rejectedPath} is kept, because it may hold your edits; rejected rows go to ${path}`,
         );
-      return await open(path, 'w', mode);
+      // The old file may be readable by others.
+      if (hasContent) await rm(path);
+      return await open(path, 'w', 0o600);
     }
     throw new Error('it and its numbered successors may all hold edits');
   }

@@ -66,7 +66,7 @@ The archive holds no keys, values, passwords, private keys or audit records, and
       });
     const { counts, missing } = await (isPiped
       ? fill((chunk) => this.output.data(chunk))
-      : writeAtomically(file, fill, 0o600));
+      : writeAtomically(file, fill));
     const summary = `${formatSize(bytes)} from ${counts.responded} of ${counts.nodes} nodes`;
     await this.print({
       result: { file, bytes, ...counts },

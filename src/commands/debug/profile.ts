@@ -63,7 +63,7 @@ The node stands still while the profile starts, however short it is: for 0.1 to 
     };
     const bytes = await (isPiped
       ? fill((chunk) => this.output.data(chunk))
-      : writeAtomically(file, fill, 0o600));
+      : writeAtomically(file, fill));
     const summary = `Wrote ${file}: ${formatDuration(durationMs)} of ${node}, ${formatSize(bytes)}.\n`;
     await this.print({
       result: { node, file, durationMs, bytes },

@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import { mkdtemp, open, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { chmod, mkdtemp, open, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
@@ -54,7 +54,7 @@ afterAll(async () => {
 });
 
 async function file(name: string, text: string | Buffer): Promise<string> {
-  await writeFile(join(dir, name), text, { mode: 0o600 });
+  await writeFile(join(dir, name), text);
   return join(dir, name);
 }
 
@@ -362,7 +362,7 @@ describe('export', () => {
     expect(await load(old, {}, {})).toMatchObject({ written: 0, expired: 1 });
   });
 
-  it('keeps the old file when it fails, and its permissions when it succeeds', async () => {
+  it('keeps the old file when it fails', async () => {
     const path = await file('kept.csv', 'old');
     const failing = writeAtomically(path, (write) =>
       write('half').then(() => Promise.reject(new Interrupted())),
@@ -370,8 +370,17 @@ describe('export', () => {
     await expect(failing).rejects.toThrow(Interrupted);
     expect(await readFile(path, 'utf8')).toBe('old');
     expect((await readdir(dir)).filter((name) => name.startsWith('kept'))).toEqual(['kept.csv']);
+  });
+
+  it.each([
+    [undefined, 0o600],
+    [0o644, 0o600],
+    [0o640, 0o640],
+  ])('lets no other account read a file that had the mode %s', async (before, after) => {
+    const path = join(dir, `mode-${before}`);
+    if (before !== undefined) await chmod(await file(`mode-${before}`, 'old'), before);
     await writeAtomically(path, (write) => write('new'));
-    expect((await stat(path)).mode & 0o777).toBe(0o600);
+    expect((await stat(path)).mode & 0o777).toBe(after);
   });
 });
 
