@@ -150,11 +150,6 @@ Before --mend, or the first copy, overwrites or deletes a value, it saves it in 
         const why = full === undefined ? '' : `, because ${full} takes no more`;
         await this.note(cleanText(`saving overwritten and deleted values in ${path}${why}`));
       },
-      onNoPlace: async (message) => {
-        await this.#progress?.end();
-        this.warnOnce({ code: 'KV_IO_FAILED', message });
-        if (this.quiet) await this.output.note(`warning: ${message}\n`);
-      },
     });
   }
 

@@ -13,8 +13,6 @@ import type { KeyRecord } from '../data/records.js';
 
 const ADVICE = 'choose another place with --undo-file, or go without one with --no-undo-file';
 
-const NO_UNDO = 'this run cannot be undone; name a writable place with --undo-file';
-
 /** What a default file leaves free on its disk, where the mirror may have to save its cursor. */
 const CURSOR_ROOM_BYTES = 64 * 1024;
 
@@ -27,8 +25,6 @@ interface UndoOptions {
   readonly env: Variables;
   /** `full` is the file that took no more records, if this one continues it. */
   readonly onCreated: (path: string, full: string | undefined) => Promise<void>;
-  /** Called once if no default place can be written. Scripts on such a machine must keep working. */
-  readonly onNoPlace: (problem: string) => Promise<void>;
 }
 
 interface OpenFile {
@@ -52,7 +48,6 @@ export class UndoFile {
   #records = 0;
   #flushed = Promise.resolve();
   #isClosed = false;
-  #hasNoPlace = false;
 
   /** Checks a named file now, because its first value may be hours away. @throws KvError */
   static async prepare(options: UndoOptions): Promise<UndoFile> {
@@ -99,7 +94,6 @@ export class UndoFile {
   }
 
   async #flush(records: readonly KeyRecord[]): Promise<void> {
-    if (this.#hasNoPlace) return;
     const file = this.#file;
     const failures: unknown[] = [];
     if (file !== undefined) {
@@ -130,13 +124,8 @@ export class UndoFile {
       await this.#options.onCreated(this.#file.path, this.#paths.at(-2));
       return;
     }
-    const { path, onNoPlace } = this.#options;
-    const [begun] = this.#paths;
-    if (path !== undefined) throw fileError(`write ${begun ?? path}`, failures[0], ADVICE);
-    this.#hasNoPlace = true;
-    const what = 'write an undo file in the working directory or the state directory';
-    const effect = begun === undefined ? NO_UNDO : `the rest of ${NO_UNDO}`;
-    await onNoPlace(fileError(what, failures[0], effect).message);
+    const file = this.#paths.at(-1) ?? this.#options.path ?? 'an undo file';
+    throw fileError(`write ${file}`, failures[0], ADVICE);
   }
 
   async #create(place: () => Promise<string>, records: readonly KeyRecord[]) {

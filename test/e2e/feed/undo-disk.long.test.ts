@@ -13,18 +13,18 @@ afterAll(() => stage.clear());
 it('a default undo file leaves room for the cursor on a disk that it fills', async () => {
   const { outside } = await SmallDisk.mount(stage, 'small', 256 * 1024);
   const cursorPath = join(outside, 'cursor');
-  const warnings: string[] = [];
   const undo = await UndoFile.prepare({
     path: undefined,
     name: join(outside, 'undo.jsonl'),
     cursorPath,
     env: { XDG_STATE_HOME: outside },
     onCreated: () => Promise.resolve(),
-    onNoPlace: async (problem) => void warnings.push(problem),
   });
   const values = [{ value: utf8Encode('v'.repeat(3000)) }];
-  for (let i = 0; i < 100; i++) await undo.save({ key: utf8Encode(`k${i}`), values });
+  const fill = async (): Promise<void> => {
+    for (let i = 0; i < 100; i++) await undo.save({ key: utf8Encode(`k${i}`), values });
+  };
+  await expect(fill()).rejects.toMatchObject({ code: 'KV_IO_FAILED' });
   await undo.close();
-  expect(warnings).toEqual([expect.stringContaining('the rest of this run')]);
   expect(() => writeFileSync(cursorPath, 'c'.repeat(16_384))).not.toThrow();
 });

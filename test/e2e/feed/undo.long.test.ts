@@ -106,12 +106,14 @@ it('no file is left by a run that destroys nothing, or declines it, or only foll
   expect(readdirSync(cwd)).toEqual(['c']);
 });
 
-it('a mend without any place for its undo file warns, also with -q, and works as it did', async () => {
+it('a mend without any place for its undo file stops, unless it is told to go without', async () => {
   const { source, target, run } = await pair();
+  const before = await contentOf(target);
   const nowhere = { cwd: UNWRITABLE, env: { XDG_STATE_HOME: UNWRITABLE } };
   const { code, stderr } = await run('--mend -q', nowhere);
-  expect(code).toBe(0);
-  expect(stderr).toContain('this run cannot be undone');
+  expect([code, await contentOf(target)]).toEqual([74, before]);
+  expect(stderr).toContain('--no-undo-file');
+  await run('--mend --no-undo-file', nowhere);
   expect(await contentOf(target)).toEqual(await contentOf(source));
 });
 
@@ -150,18 +152,18 @@ it('a mend whose undo file fills up goes on in the next place, and names both fi
   expect(await contentOf(namespace)).toEqual(before);
 });
 
-it('a mend that fills all default places warns, also with -q, and finishes', async () => {
-  const { code, run, source, namespace } = await mendWithSmallFiles(800, '-q');
-  expect([code, await contentOf(namespace)]).toEqual([0, await contentOf(source)]);
-  expect(run.stderr).toMatch(/the rest of this run cannot be undone[^]*run: kv import /);
-});
-
-it('a mend whose named undo file fills up stops, and loses no value', async () => {
-  const { code, run, namespace, before } = await mendWithSmallFiles(330, '--undo-file u');
-  expect(code).toBe(74);
-  await undoBy(run.stderr);
-  expect(await contentOf(namespace)).toEqual(before);
-});
+it.each([
+  [800, '-q'],
+  [330, '--undo-file u'],
+])(
+  'a mend of %i keys with %s stops when its undo files are full, and loses no value',
+  async (keys, flags) => {
+    const { code, run, namespace, before } = await mendWithSmallFiles(keys, flags);
+    expect(code).toBe(74);
+    await undoBy(run.stderr);
+    expect(await contentOf(namespace)).toEqual(before);
+  },
+);
 
 it.each(['SIGINT', 'SIGKILL'] as const)('a mend loses no value at %s', async (signal) => {
   const { target: namespace, cwd, words } = await pair();

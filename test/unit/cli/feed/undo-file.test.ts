@@ -14,7 +14,6 @@ const prepare = (options: Partial<Options>): Promise<UndoFile> =>
     cursorPath: undefined,
     env: {},
     onCreated: () => Promise.resolve(),
-    onNoPlace: () => Promise.reject(new Error('a place was expected')),
     ...options,
   });
 const record = (key: string) => ({ key: utf8Encode(key), values: [{ value: utf8Encode('v') }] });
@@ -53,18 +52,16 @@ it('never writes to a file that exists, also beside another mend', async () => {
   expect(readFileSync(path, 'utf8')).toBe('earlier');
 });
 
-it('warns once and goes on if no default place can be written', async () => {
+it('fails every save if no default place can be written', async () => {
   const file = join(temporaryDir(), 'file');
   writeFileSync(file, '');
-  const warnings: string[] = [];
   const undo = await prepare({
     name: join(file, 'undo.jsonl'),
     env: { XDG_STATE_HOME: file },
-    onNoPlace: async (problem) => void warnings.push(problem),
   });
-  for (const key of ['a', 'b']) await undo.save(record(key));
+  for (const key of ['a', 'b'])
+    await expect(undo.save(record(key))).rejects.toThrow('--no-undo-file');
   await undo.close();
-  expect(warnings).toEqual([expect.stringContaining('--undo-file')]);
   expect(undo.saved).toBeUndefined();
 });
 
