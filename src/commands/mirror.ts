@@ -210,13 +210,6 @@ Before --mend, or the first copy, overwrites or deletes a value, it saves it in 
       );
     if (source.view.mode === 'siblings' && target.view.mode !== 'siblings')
       throw badUsage(`namespace ${namespace} is in siblings mode, so the target must be too`);
-    const { release } = target.cluster;
-    if (target.view.mode === 'siblings' && WITHOUT_SIBLING_EXPIRY.test(release))
-      await this.note(
-        cleanText(
-          `warning: the target runs kv ${release}, where a sibling's expiry drifts and the default TTL applies: for exact expiries, upgrade it`,
-        ),
-      );
     const { defaultTtlMs } = target.view;
     if (defaultTtlMs !== undefined && !flags['apply-default-ttl'] && !flags['no-default-ttl'])
       this.warnOnce({
@@ -349,8 +342,6 @@ Before --mend, or the first copy, overwrites or deletes a value, it saves it in 
   }
 }
 
-/** The releases that take only a TTL in siblings mode. */
-const WITHOUT_SIBLING_EXPIRY = /^0\.[2-5]\./;
 const SOURCE_VARIABLES = /^KV_(?:ENDPOINTS|CONTEXT|CA|CERT|CERT_KEY|USER|PASSWORD|PASSWORD_FILE)$/;
 
 function targetName(flags: MirrorFlags): string {

@@ -30,7 +30,6 @@ import {
 import { retryWhileLimited } from './retry-while-limited.js';
 import type { Fields, Row } from './rows.js';
 import { fingerprintOf } from './seen-keys.js';
-import { putWithExpiry } from './store-record.js';
 
 /** Fewer reads run at once, because each may return a large value. */
 const AT_ONCE = { get: 128, put: 1024, delete: 1024 };
@@ -170,10 +169,8 @@ export class Batch {
     const { client } = this.#env;
     const { value, expiresAtMs, ttlMs = options.ttlMs } = recordValue(fields);
     if (expiresAtMs === undefined) return await client.put(key, value, { ...options, ttlMs });
-    const atMs = await this.#clusterMs();
-    if (expiresAtMs <= atMs) throw new RowError('expiresAt is in the past');
-    const timed = { ...options, ttlMs: undefined, expiresAtMs };
-    return await putWithExpiry({ client, nowMs: () => atMs }, { key, value }, timed);
+    if (expiresAtMs <= (await this.#clusterMs())) throw new RowError('expiresAt is in the past');
+    return await client.put(key, value, { ...options, ttlMs: undefined, expiresAtMs });
   }
 
   async #clusterMs(): Promise<number> {

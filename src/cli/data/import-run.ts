@@ -276,7 +276,7 @@ class ImportRun {
     const outcome = outcomeOf(record, repeats, nowMs());
     if (outcome === 'expired' && record.isChange !== true) return outcome;
     const { halted } = this.#pipeline;
-    const target = { client, hasSiblings, namespace, level, ttlMs, nowMs, signal, halted };
+    const target = { client, hasSiblings, namespace, level, ttlMs, signal, halted };
     let stored = 0;
     try {
       await storeRecord(record, target, () => (stored += 1));

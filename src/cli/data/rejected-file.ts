@@ -8,7 +8,6 @@ import { candidatePaths, numberedPath } from './numbered-paths.js';
 /** The part of a file of rejected rows that a checkpoint covers. */
 export interface RejectedState {
   readonly rejectedBytes: number;
-  /** Checkpoints of release 0.2.0 have neither of these. */
   readonly rejectedSha256?: string;
   readonly rejectedNumber?: number;
 }
@@ -69,13 +68,8 @@ export class RejectedFile {
     const stats = await unlessMissing(stat(path));
     if (stats === undefined || stats.size < rejectedBytes) throw new Error(`${path} is incomplete`);
     const hash = await hashOf(path, rejectedBytes);
-    const isSame =
-      rejectedSha256 === undefined
-        ? stats.size === rejectedBytes
-        : rejectedSha256 === hash.copy().digest('hex');
-    if (!isSame) throw new Error(`${path} was edited`);
-    const isExact = rejectedSha256 !== undefined && stats.size === rejectedBytes;
-    if (isExact || (await isSealed(path, stats))) {
+    if (rejectedSha256 !== hash.copy().digest('hex')) throw new Error(`${path} was edited`);
+    if (stats.size === rejectedBytes || (await isSealed(path, stats))) {
       // Windows cannot truncate a file through a handle that only appends.
       await truncate(path, rejectedBytes);
       const file = (this.#file = await open(path, 'a'));

@@ -1,12 +1,7 @@
 import type { KvClient, WriteResult } from '../../client/client.js';
-import type { PutOptions } from '../../client/options.js';
-import { expected } from '../../core/errors.js';
 import type { Version } from '../../core/version/version.js';
 import type { KeyRecord } from './records.js';
 import { retryWhileLimited } from './retry-while-limited.js';
-
-/** The latest expiry that a TTL can safely reach: a day before the last one that a record holds. */
-const TTL_END_MS = 2 ** 48 - 86_400_000;
 
 /** Where and how a record is stored. */
 export interface RecordTarget {
@@ -16,8 +11,6 @@ export interface RecordTarget {
   readonly level?: string | undefined;
   /** Applies to values without an expiry of their own. `never` overrides the namespace's default. */
   readonly ttlMs?: number | 'never' | undefined;
-  /** The time of the target cluster. */
-  readonly nowMs: () => number;
   /** Cancels the requests. */
   readonly signal: AbortSignal;
   /** Ends the wait for a rate limit. */
@@ -51,28 +44,8 @@ export async function storeRecord(
         : ttlMs === 'never'
           ? { expiresAtMs: ttlMs, ...options }
           : { ttlMs, ...options };
-    last = await write(() => putWithExpiry(target, { key, value }, timed));
+    last = await write(() => client.put(key, value, timed));
     onStored?.();
   }
   return (last ?? (await write(() => client.delete(key, options)))).version;
-}
-
-/**
- * Puts a value. If the node is too old for `expiresAtMs`, it gets the remaining time to live: before
- * release 0.3.0, and in siblings mode before 0.6.0. @throws KvError
- */
-export async function putWithExpiry(
-  { client, nowMs }: Pick<RecordTarget, 'client' | 'nowMs'>,
-  { key, value }: { readonly key: Uint8Array; readonly value: Uint8Array },
-  options: PutOptions,
-): Promise<WriteResult> {
-  try {
-    return await client.put(key, value, options);
-  } catch (error) {
-    const { expiresAtMs: atMs, ...others } = options;
-    if (atMs === undefined || !['KV_WRONG_MODE', 'KV_PLAN_REFUSED'].includes(expected(error).code))
-      throw error;
-    const ttlMs = atMs === 'never' ? undefined : Math.max(1, Math.min(atMs, TTL_END_MS) - nowMs());
-    return await client.put(key, value, { ...others, ttlMs });
-  }
 }

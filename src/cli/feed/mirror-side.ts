@@ -46,7 +46,7 @@ interface SideOptions {
 /** The source or the target of a mirror. */
 export class MirrorSide {
   readonly options: SideOptions;
-  readonly cluster: Pick<DescribeView, 'cluster' | 'clusterId' | 'release'>;
+  readonly cluster: Pick<DescribeView, 'cluster' | 'clusterId'>;
   /** A new namespace of the same name has another id. */
   readonly id: string;
   readonly title: string;
@@ -163,7 +163,6 @@ export class MirrorSide {
     const target = {
       hasSiblings: mode === 'siblings',
       ttlMs: defaultTtlMs === this.appliedTtlMs ? undefined : ('never' as const),
-      nowMs: this.#nowMs,
       beforeWrite,
       halted: this.options.signal,
       ...this.options,

@@ -1,7 +1,6 @@
 import { isOutage, type ChangesOptions, type ChangesPage } from '../../client/feed.js';
 import { badUsage, expected } from '../../core/errors.js';
 import { decodeFeedCursor } from '../../core/feed/feed-cursor.js';
-import { withoutMarks } from '../../core/feed/mirror-marks.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { byteText } from '../../stdx/byte-text.js';
 import type { KeyRecord } from '../data/records.js';
@@ -83,12 +82,10 @@ function isInSnapshot(cursor: string | undefined): boolean {
 
 /** With `saving`, it first saves the target's values that the page replaces. */
 async function storePage(
-  page: ChangesPage,
+  { changes }: ChangesPage,
   guard: LoopGuard,
   saving: MirrorPair | undefined,
 ): Promise<number> {
-  // Nodes of release 0.5.0 deliver marks.
-  const changes = withoutMarks(page.changes);
   const latest = new Map(
     changes.map((one) => [
       byteText(one.key),

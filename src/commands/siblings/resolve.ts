@@ -1,7 +1,5 @@
 import { Args, Flags } from '@oclif/core';
 import { ClientCommand } from '../../cli/client-command.js';
-import { clusterClock } from '../../cli/data/cluster-clock.js';
-import { putWithExpiry } from '../../cli/data/store-record.js';
 import { durationFlag, KEY_FLAGS, LEVEL_FLAGS, pathFlag } from '../../cli/flags.js';
 import { givenFlags, readFlags, type Token } from '../../cli/keys/given-flags.js';
 import { operationOptions, runOnKeys } from '../../cli/keys/key-operations.js';
@@ -79,9 +77,7 @@ If others may be writing the key, pass the context from \`kv siblings show\` as 
         const context = seen ?? read.context;
         if (flags.ttl !== undefined || expiresAtMs === undefined)
           return await client.put(key, value, { ...options, ttlMs: flags.ttl, context });
-        const nowMs = clusterClock(await client.describe(), Date.now);
-        const timed = { ...options, expiresAtMs, context };
-        return await putWithExpiry({ client, nowMs }, { key, value }, timed);
+        return await client.put(key, value, { ...options, expiresAtMs, context });
       },
     });
     const { result } = items[0]!;
