@@ -1,7 +1,7 @@
 import { Args, Flags } from '@oclif/core';
 import { ClientCommand } from '../../cli/client-command.js';
 import { durationFlag, KEY_FLAGS, LEVEL_FLAGS, pathFlag } from '../../cli/flags.js';
-import { givenFlags, readFlags, type Token } from '../../cli/keys/given-flags.js';
+import { givenFlags, readFlags } from '../../cli/keys/given-flags.js';
 import { operationOptions, runOnKeys } from '../../cli/keys/key-operations.js';
 import { parseKey } from '../../cli/keys/keys.js';
 import { CONTEXT_FLAG } from '../../cli/keys/mode-flags.js';
@@ -22,13 +22,13 @@ type Choice = number | Uint8Array;
 export default class SiblingsResolve extends ClientCommand {
   static override readonly summary = 'replace the siblings of a key with one value';
 
-  static override readonly description = `Reads the key and replaces every sibling that it finds.
+  static override readonly description = `Replaces the siblings that you have seen. Pass the context that \`kv siblings show\` printed with them as --causal-context.
 
-If others may be writing the key, pass the context from \`kv siblings show\` as --causal-context. --value and --file then leave newer siblings in place, and --keep exits with 4 if the key has been written since.`;
+If the key has been written since, --value and --file leave the newer siblings in place, and --keep exits with 4.`;
 
   static override readonly examples = [
-    '<%= config.bin %> <%= command.id %> cart:9 --keep 2 -n carts',
-    `<%= config.bin %> <%= command.id %> cart:9 --value '["milk","tea"]' -n carts`,
+    '<%= config.bin %> <%= command.id %> cart:9 --keep 2 --causal-context "$context" -n carts',
+    `<%= config.bin %> <%= command.id %> cart:9 --value '["milk","tea"]' --causal-context "$context" -n carts`,
   ];
 
   static override readonly args = {
@@ -60,6 +60,12 @@ If others may be writing the key, pass the context from \`kv siblings show\` as 
     const key = parseKey(args.key, flags['key-encoding']);
     if ((keep ?? literal ?? file) === undefined)
       throw badUsage('choose the value with --keep N, --value TEXT or --file FILE');
+    const hints = [keyCommand('kv siblings show', key, { flags: readFlags(givenFlags(raw)) })];
+    if (seen === undefined)
+      throw badUsage(
+        'pass the context of the siblings that you have seen as --causal-context, so that newer ones are not discarded',
+        { hints },
+      );
     const stdin = { fd: 0, open: () => process.stdin };
     const choice =
       keep ??
@@ -73,11 +79,14 @@ If others may be writing the key, pass the context from \`kv siblings show\` as 
       operands: false,
       run: async (client) => {
         const read = await readSiblings(client, key, options);
-        const { value, expiresAtMs } = chosenSibling(key, read, { choice, seen, raw });
-        const context = seen ?? read.context;
-        if (flags.ttl !== undefined || expiresAtMs === undefined)
-          return await client.put(key, value, { ...options, ttlMs: flags.ttl, context });
-        return await client.put(key, value, { ...options, expiresAtMs, context });
+        const { value, expiresAtMs = 'never' as const } = chosenSibling(key, read, {
+          choice,
+          seen,
+          hints,
+        });
+        const lifetime =
+          keep === undefined || flags.ttl !== undefined ? { ttlMs: flags.ttl } : { expiresAtMs };
+        return await client.put(key, value, { ...options, ...lifetime, context: seen });
       },
     });
     const { result } = items[0]!;
@@ -95,17 +104,16 @@ function chosenSibling(
   {
     choice,
     seen,
-    raw,
+    hints,
   }: {
     readonly choice: Choice;
-    readonly raw: readonly Token[];
-    readonly seen: Uint8Array | undefined;
+    readonly hints: readonly string[];
+    readonly seen: Uint8Array;
   },
 ): { readonly value: Uint8Array; readonly expiresAtMs?: number | undefined } {
-  const hints = [keyCommand('kv siblings show', key, { flags: readFlags(givenFlags(raw)) })];
   if (!read.found) throw badUsage(`${showKey(key)} does not exist: there is nothing to resolve`);
   if (typeof choice !== 'number') return { value: choice };
-  if (seen !== undefined && read.context !== undefined && !equalBytes(seen, read.context))
+  if (read.context !== undefined && !equalBytes(seen, read.context))
     throw new KvError(
       'KV_CONDITION_FAILED',
       'its context is not the given one, so the numbers may have changed',

@@ -92,7 +92,11 @@ describe('siblings mode', () => {
     expect(JSON.parse(json.stdout)).toHaveProperty('result.items.0.siblings.0.value', 'milk');
     expect(JSON.parse(json.stdout)).not.toHaveProperty('result.items.0.value');
 
-    await kv('siblings resolve c -n carts --keep 1');
+    for (const choice of ['--keep 1', '--value merged'])
+      expect(await kv(`siblings resolve c -n carts ${choice}`)).toMatchObject({ code: 2 });
+    expect(await texts('c', carts)).toHaveLength(2);
+
+    await kv(`siblings resolve c -n carts --keep 1 --causal-context ${toHex(read.context!)}`);
     expect(await texts('c', carts)).toEqual(['milk']);
     await kv('delete c -n carts');
     expect(await texts('c', carts)).toEqual([]);
