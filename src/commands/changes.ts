@@ -1,11 +1,14 @@
+import { fstatSync, fsyncSync } from 'node:fs';
 import { Flags } from '@oclif/core';
 import { ClientCommand } from '../cli/client-command.js';
+import { fileError } from '../cli/data/file-errors.js';
 import { CursorFile } from '../cli/feed/cursor-file.js';
 import { FEED_FLAGS, feedOptions } from '../cli/feed/feed-flags.js';
 import { changeLine, renderChange } from '../cli/feed/render-changes.js';
 import { pathFlag } from '../cli/flags.js';
 import { cleanText } from '../cli/output/show-key.js';
 import type { Change } from '../client/feed.js';
+import { badUsage } from '../core/errors.js';
 
 /** Prints the change feed of a namespace. */
 export default class Changes extends ClientCommand {
@@ -14,7 +17,9 @@ export default class Changes extends ClientCommand {
 
 The feed starts now, unless --snapshot, --history or a cursor file says otherwise. Without --follow, it ends once it has caught up.
 
-A terminal gets one line per change. A pipe gets JSON Lines, which \`kv import\` reads; --json and -o table choose either. The cursor file says what was printed, not what the reader of a pipe has stored. For a copy that survives a crash, use \`kv mirror\`.`;
+A terminal gets one line per change. A pipe gets JSON Lines, which \`kv import\` reads; --json and -o table choose either.
+
+A cursor file says what was printed. If the reader of a pipe fails, those changes are lost, so the command refuses to combine the two. Append the output to a file, or copy with \`kv mirror\`.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> -n shop --prefix order: --follow',
@@ -35,6 +40,10 @@ A terminal gets one line per change. A pipe gets JSON Lines, which \`kv import\`
     'cursor-file': pathFlag({
       summary: 'continue from this file if it exists, and keep it up to date',
     }),
+    'accept-pipe-loss': Flags.boolean({
+      summary: 'save the cursor although the reader of the pipe may fail and lose changes',
+      dependsOn: ['cursor-file'],
+    }),
   };
 
   protected override readonly follows = true;
@@ -42,11 +51,17 @@ A terminal gets one line per change. A pipe gets JSON Lines, which \`kv import\`
   async run(): Promise<void> {
     const { flags, metadata } = await this.parse(Changes);
     const { snapshot, history, follow } = flags;
-    const file = new CursorFile(flags['cursor-file']);
-    const options = { cursor: await file.load(), snapshot, history, ...feedOptions(flags, this) };
     const isChosen = metadata.flags['output']?.setFromDefault !== true;
     const { renderOptions } = this;
     const isText = !this.wantsJson && (isChosen || renderOptions.bounded);
+    const sink = fstatSync(process.stdout.fd);
+    const isPiped = !isText && (sink.isFIFO() || sink.isSocket());
+    if (isPiped && flags['cursor-file'] !== undefined && !flags['accept-pipe-loss'])
+      throw badUsage(
+        'with --cursor-file, changes are lost if the reader of the pipe fails: append the output to a file with >>, copy with kv mirror, or pass --accept-pipe-loss',
+      );
+    const file = new CursorFile(flags['cursor-file'], '', sink.isFile() ? syncOutput : undefined);
+    const options = { cursor: await file.load(), snapshot, history, ...feedOptions(flags, this) };
     const render = (one: Change): string =>
       isText ? renderChange(one, renderOptions) : changeLine(one);
     const namespace = cleanText(flags.namespace ?? 'default');
@@ -75,5 +90,14 @@ A terminal gets one line per change. A pipe gets JSON Lines, which \`kv import\`
         'the feed starts now, so it has no changes yet: add --follow, --history or --snapshot',
       );
     else if (count === 0) await this.note(`no changes in namespace ${namespace}`);
+  }
+}
+
+/** A power cut must not keep a cursor and lose the lines before it. @throws KvError */
+function syncOutput(): void {
+  try {
+    fsyncSync(process.stdout.fd);
+  } catch (cause) {
+    throw fileError('write standard output', cause);
   }
 }

@@ -24,12 +24,14 @@ export class CursorFile {
   receipt: Stamp | undefined;
   readonly #path: string | undefined;
   readonly #target: string;
+  readonly #beforeSave: (() => void) | undefined;
   #unsaved: string | undefined;
   #savedMs = -Infinity;
   #saving = Promise.resolve();
 
   /** Without a path, it keeps nothing. */
-  constructor(path: string | undefined, target = '') {
+  constructor(path: string | undefined, target = '', beforeSave?: () => void) {
+    this.#beforeSave = beforeSave;
     this.#path = path;
     this.#target = target;
   }
@@ -75,6 +77,7 @@ export class CursorFile {
     const cursor = this.#unsaved;
     if (path === undefined || cursor === undefined) return this.#saving;
     this.#unsaved = undefined;
+    this.#beforeSave?.();
     this.#savedMs = performance.now();
     const receipt = this.receipt && `${this.receipt.ms}.${this.receipt.logical}`;
     const text = `${[cursor, this.#target, this.isUnverified ? UNVERIFIED : '', receipt].join('\n').trim()}\n`;

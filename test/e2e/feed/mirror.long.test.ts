@@ -78,7 +78,7 @@ class Churn {
 /** The process is `kv changes` itself, and it counts as ended once the import has ended too. */
 function startPipe(): StagedProcess {
   const program = `'${process.execPath}' '${join(ROOT, 'bin/run.js')}'`;
-  const changes = `${program} changes -n shop --snapshot --follow --cursor-file shop.cursor`;
+  const changes = `${program} changes -n shop --snapshot --follow --cursor-file shop.cursor --accept-pipe-loss`;
   const line = `exec ${changes} > >(${program} import - -n shop -e ${other})`;
   return stage.run(['bash', '-c', line], {
     cwd: stage.dir,
@@ -173,7 +173,10 @@ it('prints what Redis clients change, and exits with 65 at a gap', async () => {
   const redis = await SocketClient.open(source.node('n1').ready.redis);
   await redis.call('SET old 0');
   await kv('namespace alter redis --changes 1h');
-  const changes = 'changes -n redis --cursor-file redis.cursor';
+  const piped = 'changes -n redis --cursor-file redis.cursor';
+  const refused = await stage.command(piped.split(' '), { cwd: stage.dir });
+  expect([refused.code, refused.stderr]).toEqual([2, expect.stringContaining('kv mirror')]);
+  const changes = `${piped} --accept-pipe-loss`;
   expect(await kv(changes)).toBe('');
   await redis.call('INCR visits');
   expect(JSON.parse(await kv(changes))).toMatchObject({ change: 'put', key: 'visits', value: '1' });
