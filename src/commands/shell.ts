@@ -15,7 +15,7 @@ import { CommandEditor } from '../cli/shell/command-editor.js';
 import { completions } from '../cli/shell/completions.js';
 import { expandPaths } from '../cli/shell/expand-paths.js';
 import { History } from '../cli/shell/history.js';
-import { hasSubstitution, lineWords } from '../cli/shell/line-words.js';
+import { lineWords } from '../cli/shell/line-words.js';
 import { scriptCommands } from '../cli/shell/script-commands.js';
 import type { SharedConnection } from '../cli/shell/shared-connection.js';
 import { requireInput, reserveInput } from '../cli/shell/standard-input.js';
@@ -41,7 +41,7 @@ export default class Shell extends ClientCommand {
   static override readonly summary =
     'run commands over one connection, with history and completion';
 
-  static override readonly description = `Type commands with or without "kv". Quotes, backslashes and # work as in sh, so a quoted value can span lines. In the name of a file, ~, *, ? and [...] expand as in sh; keys and values never expand. There are no variables or pipes. \`use NAMESPACE\` and \`consistency LEVEL\` apply to later commands, as do the shell's flags. Tab completes, Ctrl-C stops a command, and \`exit\` or Ctrl-D leaves. If the node fails, the shell moves to another in its data centre.
+  static override readonly description = `Type commands with or without "kv". Quotes, backslashes and # work as in sh, so a quoted value can span lines. In the name of a file, ~, *, ? and [...] expand as in sh; keys and values never expand. There are no variables or pipes, so put $ and \` in single quotes. \`use NAMESPACE\` and \`consistency LEVEL\` apply to later commands, as do the shell's flags. Tab completes, Ctrl-C stops a command, and \`exit\` or Ctrl-D leaves. If the node fails, the shell moves to another in its data centre.
 
 Pasted text is taken as it is, including its tabs. A command whose exit code is not 0 ends the paste: the lines after it are dropped.
 
@@ -171,8 +171,6 @@ A script, from FILE or a pipe, stops at the first command whose exit code is not
       const words = lineWords(line);
       const [first, ...others] = words.map(({ text }) => text);
       const name = first?.toLowerCase();
-      if (words.some(hasSubstitution))
-        await this.note('warning: the shell has no variables, so $ and ` are taken as they are');
       if (name === 'exit' || name === 'quit') return 'leave';
       if (name === 'use' || name === 'consistency') await this.#select(name, others);
       else if (name !== undefined) await this.#runCommand(words);

@@ -23,12 +23,14 @@ export function lineWords(line: string): readonly ShellWord[] {
     );
   if (/[{[]"/.test(bare))
     throw badUsage('JSON would lose its double quotes: put it in single quotes');
+  if (words.some(hasSubstitution))
+    throw badUsage('the shell has no variables: put text with $ or ` in single quotes');
   const first = words[0]?.text;
   return words.slice(first === 'npx' ? 2 : Number(first === 'kv'));
 }
 
 /** Whether sh would put a variable or the output of a command into a word. */
-export function hasSubstitution({ source }: ShellWord): boolean {
+function hasSubstitution({ source }: ShellWord): boolean {
   return SUBSTITUTION.test(
     replaceQuoted(source, (_, part) => (part.startsWith('"') ? part.replace(/\\[^]/g, ' ') : ' ')),
   );

@@ -1,13 +1,13 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { hasSubstitution, lineWords } from '../../../../src/cli/shell/line-words.js';
+import { lineWords } from '../../../../src/cli/shell/line-words.js';
 import { shellQuote } from '../../../../src/stdx/shell-words.js';
 
 const textsOf = (line: string): readonly string[] => lineWords(line).map(({ text }) => text);
 
 it.each([
   [`kv put "a b" '{"c": 1}' # it's; done`, ['put', 'a b', '{"c": 1}']],
-  [String.raw`put a\ #b "x\"\n$y" ""`, ['put', 'a #b', String.raw`x"\n$y`, '']],
+  [String.raw`put a\ #b "x\"\n\$y" ""`, ['put', 'a #b', String.raw`x"\n$y`, '']],
   ['txn --if k>=41\r', ['txn', '--if', 'k>=41']],
   ['  # nothing', []],
 ])('splits %s', (line, words) => {
@@ -21,9 +21,10 @@ it.each(['delete a; get b', 'get a|jq', 'put a >b', 'a && b', 'put a {"b":1}', '
   },
 );
 
-it('notices what sh would substitute', () => {
-  const words = lineWords('$a "${b}" `c` \'$d\' \\$e "\\$f" 5$');
-  expect(words.filter(hasSubstitution).map(({ text }) => text)).toEqual(['$a', '${b}', '`c`']);
+it('refuses what sh would substitute, and nothing else', () => {
+  for (const word of ['$a', '"${b}"', '`c`'])
+    expect(() => lineWords(word)).toThrow('single quotes');
+  expect(textsOf('\'$d\' \\$e "\\$f" 5$')).toEqual(['$d', '$e', '$f', '5$']);
 });
 
 it('reads back any command that kv prints', () => {
