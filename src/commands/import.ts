@@ -3,7 +3,6 @@ import { ClientCommand } from '../cli/client-command.js';
 import { SOURCE_FLAGS, sourceOptions } from '../cli/data/import-flags.js';
 import { ImportParts } from '../cli/data/import-parts.js';
 import { previewImport, runImport, type ImportReport } from '../cli/data/import-run.js';
-import { tryFirstRows } from '../cli/data/import-source.js';
 import { Input } from '../cli/data/input.js';
 import { TTL_DOUBTS } from '../cli/data/lifetimes.js';
 import { ProgressLine } from '../cli/data/progress-line.js';
@@ -25,7 +24,7 @@ type ImportFlags = Interfaces.InferredFlags<typeof Import.flags & typeof Import.
 export default class Import extends ClientCommand {
   static override readonly summary = 'load keys and values from a CSV, TSV or JSON file';
 
-  static override readonly description = `Detects the format, encoding, separator and header, and shows them before the first write. Each row replaces the value of its key; if a key repeats, the last row wins. A file from \`kv export\` needs no flags. Nor do the lines of \`kv changes\`, which are stored as they arrive, deletions included. Input that is compressed with gzip is unpacked. If a file can be read in two ways, the command warns, or names the flag that decides.
+  static override readonly description = `Detects the format, encoding, separator and header, and shows them before the first write. Each row replaces the value of its key; if a key repeats, the last row wins. A file from \`kv export\` needs no flags. Nor do the lines of \`kv changes\`, which are stored as they arrive, deletions included. Input that is compressed with gzip is unpacked. If a file can be read in two ways, the command stops before it writes, and names the flag that decides.
 
 JSON may have any layout, including an array inside an object. --key and --value reach a nested field by its path, such as user.id or tags[0].
 
@@ -112,9 +111,11 @@ After Ctrl-C, a crash or an outage, run the same command to resume.`;
           await this.output.note(`${cleanText(`warning: ${warning}`)}\n`);
     };
     try {
-      const source = await parts.check(args.file);
+      const line = this.#progressLine('checked row');
+      const source = await parts
+        .check(args.file, (rows, share) => line.update(rows, share, performance.now()))
+        .finally(() => line.end());
       const { input } = source;
-      tryFirstRows(source);
       const isSampleLate = sample.text === undefined && !this.wantsJson;
       if (!this.wantsJson) await this.note(renderLayout(source, flags.ttl, parts.parts.length));
       await warn();
@@ -166,9 +167,13 @@ After Ctrl-C, a crash or an outage, run the same command to resume.`;
     }
   }
 
-  async #write(parts: ImportParts, flags: ImportFlags): Promise<ImportReport> {
+  #progressLine(noun: string): ProgressLine {
     const live = new LiveText(this.quiet ? {} : process.stderr, (text) => this.output.note(text));
-    const line = new ProgressLine(live, 'row', this.noteOptions.width);
+    return new ProgressLine(live, noun, this.noteOptions.width);
+  }
+
+  async #write(parts: ImportParts, flags: ImportFlags): Promise<ImportReport> {
+    const line = this.#progressLine('row');
     return await settleFirst<ImportReport>(
       (use) => this.withClient(flags, use),
       async (client, signal) => {

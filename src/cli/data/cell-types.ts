@@ -1,5 +1,5 @@
 import { quoted } from '../../stdx/nearest.js';
-import { RowError } from './file-errors.js';
+import { Doubt, RowError } from './file-errors.js';
 
 export type DecimalMark = 'point' | 'comma';
 type DateOrder = 'dmy' | 'mdy';
@@ -107,7 +107,7 @@ export function converter<Style extends string>(
     if (first !== undefined && first === second) return first;
     const subject = `${quoted(text)} in column ${quoted(name)}`;
     if (first !== undefined)
-      throw new RowError(`${subject} is ambiguous: pass ${type.flag} ${type.styles.join(' or ')}`);
+      throw new Doubt(`${subject} is ambiguous: pass ${type.flag} ${type.styles.join(' or ')}`);
     const other = type.styles.find((style) => type.read(text, style) !== undefined);
     throw new RowError(
       other === undefined

@@ -8,7 +8,7 @@ import { findColumn, requireColumn } from './columns.js';
 import { CsvBody, type BodyOptions } from './csv-body.js';
 import { detectLayout, hasWidth } from './csv-layout.js';
 import { CsvSplitter, type Dialect } from './csv-splitter.js';
-import { invalidInput, RowError } from './file-errors.js';
+import { Doubt, invalidInput, RowError } from './file-errors.js';
 import { guardFormula, unguardFormula } from './formula-guard.js';
 import type { Input } from './input.js';
 import { STORED_FIELDS } from './records.js';
@@ -192,7 +192,8 @@ function cellReader(
     return (cell: string) => label + JSON.stringify(withinLimit(cell));
   });
   const fieldsOf = (row: Row): Fields => {
-    const { cells = [], problem } = row;
+    const { cells = [], problem, doubt } = row;
+    if (doubt !== undefined) throw new Doubt(doubt);
     if (problem !== undefined) throw new RowError(problem);
     if (!fits(row))
       throw new RowError(`the row has ${countOf(cells.length, 'field')}, not ${columns.length}`);

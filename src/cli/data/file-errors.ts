@@ -7,6 +7,12 @@ export class RowError extends Error {
   override readonly name = 'RowError';
 }
 
+/**
+ * Thrown for a row that has two readings. Its message names the flag that decides. An import looks
+ * for doubts before its first write, so only a late row of a pipe is rejected for one.
+ */
+export class Doubt extends RowError {}
+
 /** Builds the error for input that cannot be read any further. */
 export function invalidInput(message: string, reason?: ErrorReason): KvError {
   return new KvError('KV_INPUT_INVALID', message, { reason });

@@ -1,6 +1,6 @@
 import { badUsage, KvError } from '../../core/errors.js';
 import { invalidInput } from './file-errors.js';
-import { openSource, type ImportSource, type SourceOptions } from './import-source.js';
+import { checkRows, openSource, type ImportSource, type SourceOptions } from './import-source.js';
 import type { FileProfile, Input } from './input.js';
 import type { Row } from './rows.js';
 
@@ -22,6 +22,7 @@ export interface PartRow extends Row {
   readonly part: number;
 }
 
+type Progress = (rows: number, share: number | undefined) => Promise<void>;
 type Open = (path: string, profile?: FileProfile) => Promise<Input>;
 
 /** The files of one import, read as one sequence of rows. Each has its own layout. */
@@ -33,6 +34,7 @@ export class ImportParts {
   readonly #open: Open;
   readonly #inputs = new Set<Input>();
   #current: Input | undefined;
+  #checkedRows = 0;
   #doneBytes = 0;
   #totalBytes = 0;
 
@@ -48,15 +50,18 @@ export class ImportParts {
     return this.#totalBytes < Infinity ? readBytes / Math.max(1, this.#totalBytes) : undefined;
   }
 
-  /** Checks every file against the options, and returns the first with content. @throws KvError */
-  async check(paths: readonly string[]): Promise<ImportSource> {
+  /**
+   * Checks every row of each file, and the first rows of a pipe. Returns the first source with
+   * content. @throws KvError
+   */
+  async check(paths: readonly string[], progress?: Progress): Promise<ImportSource> {
     const given = new Set(paths);
     let leftBehind: string | undefined;
     if (given.size < paths.length) throw badUsage('a file is named twice: name each once');
     for (const path of paths) {
       // A repeated `parts/*` also matches the files of the earlier run.
       if (LEFT_BEHIND.test(path) && given.has(path.replace(LEFT_BEHIND, ''))) leftBehind ??= path;
-      else await this.#add(path, paths.length > 1);
+      else await this.#add(path, paths.length > 1, progress);
     }
     if (this.parts.length === 0 && this.options.key === undefined)
       await this.#add(paths[0]!, false);
@@ -73,9 +78,8 @@ export class ImportParts {
   /** Can be iterated once. @throws KvError */
   async *rows(): AsyncGenerator<readonly PartRow[]> {
     for (const [part, { name, profile, source: kept }] of this.parts.entries()) {
-      const input = (this.#current = kept?.input ?? (await this.#open(name, profile)));
-      this.#inputs.add(input);
-      const source = kept ?? (await openSource(input, this.options));
+      const source = kept ?? (await this.#reopen(name, profile));
+      const input = (this.#current = source.input);
       for await (const rows of source.table.rows)
         yield rows.map((row) => ({ source, part, ...row }));
       this.emptyRows += source.table.emptyRows();
@@ -89,7 +93,7 @@ export class ImportParts {
     for (const input of this.#inputs) this.#release(input);
   }
 
-  async #add(path: string, isOneOfMany: boolean): Promise<void> {
+  async #add(path: string, isOneOfMany: boolean, progress?: Progress): Promise<void> {
     const input = await this.#open(path);
     const { name, profile } = input;
     this.#inputs.add(input);
@@ -102,12 +106,23 @@ export class ImportParts {
         throw error;
       throw new KvError(error.code, `${name}: ${error.message}`, { cause: error });
     });
-    const isKept = this.parts.length === 0 || profile === undefined;
-    if (!isKept) this.#release(input);
+    for await (const rows of profile === undefined ? [source.table.firstRows] : source.table.rows) {
+      checkRows(source, rows);
+      await progress?.((this.#checkedRows += rows.length), isOneOfMany ? undefined : input.share);
+    }
+    let kept = profile === undefined ? source : undefined;
+    if (kept === undefined) this.#release(input);
+    if (this.parts.length === 0) kept ??= await this.#reopen(name, profile);
     // The copy does not keep the text in memory that the header was cut from.
     const rejectedHeader = Buffer.from(source.table.rejectedHeader).toString();
-    this.parts.push({ name, profile, rejectedHeader, source: isKept ? source : undefined });
+    this.parts.push({ name, profile, rejectedHeader, source: kept });
     this.#totalBytes += profile?.stats.size ?? Infinity;
+  }
+
+  async #reopen(name: string, profile: FileProfile | undefined): Promise<ImportSource> {
+    const input = await this.#open(name, profile);
+    this.#inputs.add(input);
+    return await openSource(input, this.options);
   }
 
   #release(input: Input): void {

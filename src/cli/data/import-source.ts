@@ -1,7 +1,6 @@
 import { badUsage } from '../../core/errors.js';
 import { openCsv, type CsvTableOptions } from './csv-table.js';
-import { unlessInvalid } from './columns.js';
-import { invalidInput } from './file-errors.js';
+import { Doubt, invalidInput, RowError } from './file-errors.js';
 import type { Input } from './input.js';
 import { jsonFormatOf } from './json-layout.js';
 import { openJson } from './json-table.js';
@@ -65,9 +64,17 @@ export async function openSource(input: Input, options: SourceOptions): Promise<
   };
 }
 
-/** Reads the first rows ahead, so that their sample and warnings can precede the first write. */
-export function tryFirstRows(source: ImportSource): void {
-  for (const row of source.table.firstRows) unlessInvalid(() => source.recordOf(row));
+/** Reads rows without storing them. A bad one is rejected later. @throws KvError at a doubt */
+export function checkRows(source: ImportSource, rows: readonly Row[]): void {
+  for (const row of rows) {
+    try {
+      source.recordOf(row);
+    } catch (error) {
+      if (error instanceof Doubt)
+        throw invalidInput(`${source.input.name}, line ${row.line}: ${error.message}`);
+      if (!(error instanceof RowError)) throw error;
+    }
+  }
 }
 
 /** The content decides first, because extensions are often wrong. */

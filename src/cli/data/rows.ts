@@ -23,6 +23,8 @@ export interface Row {
   readonly hasStrayQuote?: boolean;
   /** Why the row cannot be used, if its reader already knows. */
   readonly problem?: string;
+  /** The message of a `Doubt`, if its reader already has one. */
+  readonly doubt?: string;
 }
 
 /** The parsed content of a row. */

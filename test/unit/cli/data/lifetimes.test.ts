@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { RowError } from '../../../../src/cli/data/file-errors.js';
 import {
+  checkRows,
   openSource,
-  tryFirstRows,
   type SourceOptions,
 } from '../../../../src/cli/data/import-source.js';
 import { piped, read, readAndWarn } from '../../../support/data/piped.js';
@@ -249,7 +249,7 @@ it.each<[string, SourceOptions, string | undefined]>([
   ['{"key":"k","value":"v"}', {}, undefined],
 ])('the first rows of %j give a sample', async (file, options, wanted) => {
   const source = await openSource(piped(file), options);
-  tryFirstRows(source);
+  checkRows(source, source.table.firstRows);
   expect(source.input.sample.text).toBe(wanted);
 });
 
