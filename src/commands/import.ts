@@ -24,7 +24,7 @@ type ImportFlags = Interfaces.InferredFlags<typeof Import.flags & typeof Import.
 export default class Import extends ClientCommand {
   static override readonly summary = 'load keys and values from a CSV, TSV or JSON file';
 
-  static override readonly description = `Detects the format, encoding, separator and header, and shows them before the first write. Each row replaces the value of its key; if a key repeats, the last row wins. A file from \`kv export\` needs no flags. Nor do the lines of \`kv changes\`, which are stored as they arrive, deletions included. Input that is compressed with gzip is unpacked. If a file can be read in two ways, the command stops before it writes, and names the flag that decides.
+  static override readonly description = `Detects the format, separator and header, and shows them before the first write. Each row replaces the value of its key; if a key repeats, the last row wins. A file from \`kv export\` needs no flags. Nor do the lines of \`kv changes\`, which are stored as they arrive, deletions included. Input that is compressed with gzip is unpacked. If a file can be read in two ways, the command stops before it writes, and names the flag that decides.
 
 JSON may have any layout, including an array inside an object. --key and --value reach a nested field by its path, such as user.id or tags[0].
 
@@ -97,7 +97,7 @@ After Ctrl-C, a crash or an outage, run the same command to resume.`;
     const beganMs = performance.now();
     const warnings = new Map<string, string>();
     const sample: Input['sample'] = {};
-    const reading = { encoding: flags.encoding, keepsBytes: true, sample, warnings };
+    const reading = { encoding: flags.encoding, sample, warnings };
     const parts = new ImportParts(
       (path, profile) => Input.open(path, { profile, ...reading }),
       sourceOptions(flags),

@@ -64,7 +64,7 @@ export class ConfigFile {
       );
     const decoded = decodeText(bytes);
     if (decoded.text.includes('\0'))
-      throw new KvError('KV_CONFIG_INVALID', `${path} is not a text file`);
+      throw new KvError('KV_CONFIG_INVALID', `${path} is not a text file: save it as UTF-8`);
     return new ConfigFile(path, decoded);
   }
 

@@ -6,15 +6,16 @@ export interface DecodedText {
   readonly isExact: boolean;
 }
 
-/** Bytes sampled to detect UTF-16. */
-const SAMPLE_BYTES = 4096;
+/** Returns the encoding that a byte order mark names. */
+export function markedEncoding([first, second, third]: Uint8Array): string | undefined {
+  if (first === 0xff && second === 0xfe) return 'utf-16le';
+  if (first === 0xfe && second === 0xff) return 'utf-16be';
+  return first === 0xef && second === 0xbb && third === 0xbf ? 'utf-8' : undefined;
+}
 
-/**
- * Decodes UTF-8 or UTF-16, with or without a byte order mark. It does not guess single-byte
- * encodings such as Windows-1252, because they are indistinguishable.
- */
+/** Decodes text as its byte order mark says, or else as UTF-8. */
 export function decodeText(bytes: Uint8Array): DecodedText {
-  const encoding = encodingOf(bytes);
+  const encoding = markedEncoding(bytes) ?? 'utf-8';
   const text = new TextDecoder(encoding).decode(bytes);
   const isExact = !text.includes('\uFFFD') || isValid(bytes, encoding);
   return { text, isExact };
@@ -28,21 +29,4 @@ function isValid(bytes: Uint8Array, encoding: string): boolean {
     // A fatal decoder can only report invalid input by throwing.
     return false;
   }
-}
-
-function encodingOf(bytes: Uint8Array): 'utf-8' | 'utf-16le' | 'utf-16be' {
-  const [first, second] = bytes;
-  if (first === 0xff && second === 0xfe) return 'utf-16le';
-  if (first === 0xfe && second === 0xff) return 'utf-16be';
-  const pairs = Math.floor(Math.min(bytes.length, SAMPLE_BYTES) / 2);
-  let evenZeros = 0;
-  let oddZeros = 0;
-  for (let i = 0; i < pairs; i++) {
-    if (bytes[2 * i] === 0) evenZeros += 1;
-    if (bytes[2 * i + 1] === 0) oddZeros += 1;
-  }
-  // Text has no zero bytes in UTF-8; in UTF-16 every ASCII character has one, always on the same side.
-  if (evenZeros === 0 && 2 * oddZeros > pairs) return 'utf-16le';
-  if (oddZeros === 0 && 2 * evenZeros > pairs) return 'utf-16be';
-  return 'utf-8';
 }

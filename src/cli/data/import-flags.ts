@@ -79,7 +79,7 @@ export const SOURCE_FLAGS = {
   })(),
   encoding: Flags.string({
     helpValue: 'NAME',
-    summary: 'text encoding, such as windows-1251, or binary to keep all bytes [default: detected]',
+    summary: 'text encoding, such as windows-1251, or binary to keep all bytes [default: utf-8]',
     parse: async (label) => encodingNamed(label),
   }),
   separator: Flags.string({

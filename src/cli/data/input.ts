@@ -8,16 +8,10 @@ import { unlessMissing } from '../../host/file-errors.js';
 import { requireInput } from '../shell/standard-input.js';
 import { fileError } from './file-errors.js';
 import { unpacked } from './gunzip.js';
-import { BINARY_ADVICE, Transcoder } from './transcoder.js';
+import { Transcoder } from './transcoder.js';
 
 /** The amount of text from which a file's format is detected. */
 const HEAD_CHARACTERS = 64 * 1024;
-
-const GUESSES: Readonly<Record<string, string>> = {
-  'windows-1252': `the text is not UTF-8 and is read as Windows-1252, which changes the bytes of any binary values; if it is in another encoding, save it as UTF-8; ${BINARY_ADVICE}`,
-  binary:
-    'this dump of Redis has bytes that are not UTF-8, which are stored unchanged; if they are text to convert, pass --encoding, such as windows-1252',
-};
 
 /** What a first pass learns about a regular file. A pipe allows no such pass. */
 export interface FileProfile {
@@ -33,8 +27,6 @@ interface InputOptions {
   readonly warnings?: Map<string, string>;
   /** Receives how the first lifetime is read. The files of one import share it. */
   readonly sample?: Input['sample'];
-  /** The reader restores the stand-ins of the encoding `binary`, so that it may be detected. */
-  readonly keepsBytes?: boolean;
 }
 
 /** Whether text starts like the output of `kv changes`. Its next line may take hours, so no reader waits for more. */
@@ -49,8 +41,8 @@ export class Input {
   readonly sample: { text?: string | undefined };
   readonly #stream: Readable;
   readonly #transcoder: Transcoder;
-  readonly #text: AsyncGenerator<Buffer>;
-  readonly #ahead: Buffer[] = [];
+  readonly #text: AsyncGenerator<string>;
+  readonly #ahead: string[] = [];
   readonly #warnings: Map<string, string>;
   #isGzip = false;
   #readBytes = 0;
@@ -58,16 +50,14 @@ export class Input {
   constructor(
     name: string,
     stream: Readable,
-    { encoding, profile, keepsBytes, sample = {}, warnings = new Map() }: InputOptions = {},
+    { encoding, profile, sample = {}, warnings = new Map() }: InputOptions = {},
   ) {
     this.#warnings = warnings;
     this.name = name;
     this.profile = profile;
     this.#stream = stream;
     this.sample = sample;
-    this.#transcoder = new Transcoder(name, encoding, keepsBytes);
-    // The first pass has seen the whole file, so the warning can precede the first write.
-    if (encoding === undefined) this.#warnOfGuess();
+    this.#transcoder = new Transcoder(name, encoding);
     this.#text = this.#convert();
   }
 
@@ -118,12 +108,12 @@ export class Input {
     return this.#isGzip;
   }
 
-  /** The guesses that were made about the text read so far. */
+  /** The warnings about the text read so far. */
   get warnings(): readonly string[] {
     return [...this.#warnings.values()];
   }
 
-  /** Records a guess between two readings. Only the first of each topic is kept. */
+  /** Records a warning. Only the first of each topic is kept. */
   warn(topic: string, message: string, line?: number): void {
     if (this.#warnings.has(topic)) return;
     const where = line === undefined ? this.name : `${this.name}, line ${line}`;
@@ -154,46 +144,35 @@ export class Input {
         if (next.done === true) return;
         this.#ahead.push(next.value);
       }
-      yield this.#ahead[i]!.toString();
+      yield this.#ahead[i]!;
     }
   }
 
   /** Yields the text. No character is split between chunks. */
   async *chunks(): AsyncGenerator<string> {
-    for (const chunk of this.#ahead.splice(0)) yield chunk.toString();
-    for await (const chunk of this.#text) yield chunk.toString();
+    yield* this.#ahead.splice(0);
+    yield* this.#text;
   }
 
   close(): void {
     this.#stream.destroy();
   }
 
-  async *#convert(): AsyncGenerator<Buffer> {
+  async *#convert(): AsyncGenerator<string> {
     const bytes = bytesOf(this.name, this.#stream, (chunk) => (this.#readBytes += chunk.length));
     for await (const chunk of unpacked(this.name, bytes, () => (this.#isGzip = true)))
-      yield this.#converted(chunk);
-    yield this.#converted();
-  }
-
-  #converted(chunk?: Buffer): Buffer {
-    const text = this.#transcoder.convert(chunk);
-    if (this.#transcoder.isGuess) this.#warnOfGuess();
-    return text;
-  }
-
-  #warnOfGuess(): void {
-    const warning = GUESSES[this.encoding];
-    if (warning !== undefined) this.warn(`encoding ${this.encoding}`, warning);
+      yield this.#transcoder.convert(chunk);
+    yield this.#transcoder.convert();
   }
 }
 
 async function profileFile(
   path: string,
   stats: Stats,
-  { encoding, keepsBytes }: InputOptions,
+  { encoding }: InputOptions,
 ): Promise<FileProfile> {
   const hash = createHash('sha256');
-  const transcoder = new Transcoder(path, encoding, keepsBytes);
+  const transcoder = new Transcoder(path, encoding);
   const bytes = bytesOf(path, createReadStream(path), (chunk) => hash.update(chunk));
   for await (const chunk of unpacked(path, bytes)) transcoder.convert(chunk);
   transcoder.convert();

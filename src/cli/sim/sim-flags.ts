@@ -84,14 +84,15 @@ export async function faultsOf(word: string): Promise<Intensity | Scenario> {
 async function textOf(word: string): Promise<string> {
   const path = parsePath(word);
   if (typeof path !== 'string') throw badUsage(`--faults: ${JSON.stringify(word)}: ${path.wanted}`);
-  try {
-    return decodeText(await readFile(path)).text;
-  } catch (cause) {
+  const bytes = await readFile(path).catch((cause: unknown) => {
     throw badUsage(
       `--faults takes none, light, heavy, aftermath, or a scenario file; ${whyNot(word, cause)}`,
       { cause },
     );
-  }
+  });
+  const { text } = decodeText(bytes);
+  if (text.includes('\0')) throw badUsage(`--faults: ${path} is not a text file: save it as UTF-8`);
+  return text;
 }
 
 function whyNot(word: string, cause: unknown): string {

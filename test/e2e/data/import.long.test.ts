@@ -269,7 +269,7 @@ describe('import', () => {
   it('keeps the raw bytes of a rejected row', async () => {
     const row = Buffer.from('{"db":0,"key":"","type":"string","value":"\xff\x81"}\n', 'latin1');
     const rejectedPath = join(dir, 'raw.rejected');
-    await load(piped(row), { rejectedPath }, {});
+    await load(piped(row, 100, 'binary'), { rejectedPath }, {});
     expect((await readFile(rejectedPath)).subarray(-row.length)).toEqual(row);
   });
 

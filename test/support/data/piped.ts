@@ -15,7 +15,7 @@ function streamOf(content: string | Buffer, chunkBytes: number): Readable {
 
 /** Returns input that arrives in chunks of the given size. */
 export function piped(content: string | Buffer, chunkBytes = 65_536, encoding?: string): Input {
-  return new Input('input', streamOf(content, chunkBytes), { encoding, keepsBytes: true });
+  return new Input('input', streamOf(content, chunkBytes), { encoding });
 }
 
 /** Returns input with the name of a file. */

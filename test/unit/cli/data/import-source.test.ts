@@ -28,9 +28,6 @@ describe('detection', () => {
       'separators at the end': CLEAN.replaceAll('\n', ',\n'),
       'UTF-8 with a mark': `\uFEFF${CLEAN}`,
       'UTF-16 with a mark': Buffer.from(`\uFEFF${CLEAN}`, 'utf16le'),
-      'UTF-16LE without a mark': Buffer.from(CLEAN, 'utf16le'),
-      'UTF-16BE without a mark': Buffer.from(CLEAN, 'utf16le').swap16(),
-      'Windows-1252': latin(CLEAN.replace('€', '\x80')),
       gzip: gzipSync(CLEAN),
       'JSON Lines': OBJECTS.map((one) => JSON.stringify(one)).join('\r\n\r\n'),
       'a JSON array': JSON.stringify(OBJECTS, undefined, 2),
@@ -66,11 +63,6 @@ describe('detection', () => {
     ]);
   });
 
-  it('recognises Windows-1252 from a late byte', async () => {
-    const rows = await read(latin(`sku,name\n${FILLER}2,\x93caf\xe9\x94`), { value: 'name' });
-    expect(rows.at(-1)).toBe('2 “café”');
-  });
-
   it('reads another encoding when it is named', async () => {
     const input = piped(latin('sku\n\xf7\xe0\xe9'), 3, 'windows-1251');
     expect(await read(input, { value: 'sku' })).toEqual(['чай чай']);
@@ -86,8 +78,8 @@ describe('detection', () => {
   it.each<[string | Buffer, SourceOptions, string]>([
     ['', {}, 'input is empty'],
     ['PK\x03\x04rest', {}, 'save the sheet as CSV'],
-    [latin('sku\n\xf7\xe0\xf8\xea\xe0\n'), {}, 'line 2: the encoding is mixed or unknown'],
-    [latin(`sku,caf\xc3\xa9\n${FILLER}2,\xe9\n`), {}, 'line 502: the encoding is mixed'],
+    [latin('sku\n\xf7\xe0\xf8\xea\xe0\n'), {}, 'not valid utf-8 at or after line 2'],
+    [latin(`sku,caf\xc3\xa9\n${FILLER}2,\xe9\n`), {}, 'at or after line 502'],
     ['sku,a,a\n1,2,3', {}, 'two columns are named "a"'],
     ['sku,a\n1,x\n2,"y\n3,z\n', {}, 'line 3: a quote is not closed'],
     ['sku,a\n1,"x\n2,"y"\n', {}, 'line 2: a quote is not closed'],

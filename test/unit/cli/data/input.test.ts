@@ -28,16 +28,21 @@ it('refuses a tar archive', async () => {
   await expect(read(piped(gzipSync(header + TABLE)))).rejects.toThrow('a tar archive');
 });
 
-it('warns that Windows-1252 is a guess, unless it is named', async () => {
-  const content = Buffer.from('sku,v\n1,\xe9\n', 'latin1');
-  expect((await readAndWarn(content, V))[1]).toContain('read as Windows-1252');
-  expect(await readAndWarn(piped(content, 9, 'windows-1252'), V)).toEqual(['1 é']);
+it.each([
+  ['windows-1252', Buffer.from('sku,v\n1,\xe9\x80\n', 'latin1')],
+  ['utf-16le', Buffer.from('sku,v\n1,é€\n', 'utf16le')],
+  ['utf-16be', Buffer.from('sku,v\n1,é€\n', 'utf16le').swap16()],
+])('reads %s only if it is named', async (encoding, content) => {
+  for (const chunkBytes of [1, 65_536]) {
+    await expect(read(piped(content, chunkBytes), V)).rejects.toThrow('--encoding');
+    expect(await readAndWarn(piped(content, chunkBytes, encoding), V)).toEqual(['1 é€']);
+  }
 });
 
-it.each([
-  ['windows-1252', '\x81'],
-  ['ascii', '\xe9'],
-])('refuses a byte that %s does not have', async (encoding, byte) => {
-  const input = piped(Buffer.from(`sku\n${byte}\n`, 'latin1'), 9, encoding);
-  await expect(read(input)).rejects.toThrow(`not valid ${encoding}`);
+it('does not take UTF-16 for UTF-8 with zero bytes', async () => {
+  await expect(read(Buffer.from(TABLE, 'utf16le'))).rejects.toThrow('--encoding');
+});
+
+it('refuses a character that the input cuts short', async () => {
+  await expect(read(Buffer.from('sku\né').subarray(0, -1))).rejects.toThrow('not valid utf-8');
 });

@@ -4,10 +4,9 @@ import { expect, it } from 'vitest';
 import { openSource, type SourceOptions } from '../../../../src/cli/data/import-source.js';
 import type { Input } from '../../../../src/cli/data/input.js';
 import { bytesAsText, restoredBytes } from '../../../../src/cli/data/raw-bytes.js';
-import { named, piped } from '../../../support/data/piped.js';
+import { piped } from '../../../support/data/piped.js';
 
 const latin = (text: string): Buffer => Buffer.from(text, 'latin1');
-const has = (text: string): unknown => expect.stringContaining(text);
 const dumped = (key: string, value: string): string =>
   `{"db":0,"key":"${key}","ttl":-1,"type":"string","value":"${value}"}\n`;
 
@@ -41,23 +40,18 @@ it('any bytes become UTF-8 and return unchanged', () => {
 
 it.each([1, 7, 65_536])('a dump of Redis keeps its raw bytes, in chunks of %i', async (size) => {
   const file = dumped('a', 'caf\xc3\xa9') + dumped('b\xff', '\x89PNG\\u0000\x81\xe6\x95\xb0\xc3');
-  expect(await stored(piped(latin(file), size))).toEqual([
-    ...['a', 'caf\xc3\xa9', 'b\xff', '\x89PNG\0\x81\xe6\x95\xb0\xc3'],
-    has('stored unchanged'),
+  expect(await stored(piped(latin(file), size, 'binary'))).toEqual([
+    'a',
+    'caf\xc3\xa9',
+    'b\xff',
+    '\x89PNG\0\x81\xe6\x95\xb0\xc3',
   ]);
 });
 
-it('a dump is converted if its encoding is named, or its reader cannot keep bytes', async () => {
-  const file = latin(dumped('a', 'caf\xe9'));
-  expect(await stored(piped(file, 9, 'windows-1252'))).toEqual(['a', 'caf\xc3\xa9']);
-  expect(await stored(named('dump.json', file))).toEqual(['a', 'caf\xc3\xa9', has('changes the')]);
-});
-
 it.each(['{"key":"a","value":"x\xe9"}', 'key,value\na,x\xe9'])(
-  '%j keeps its bytes with the flag that its warning names',
+  '%j keeps its bytes with the flag that its refusal names',
   async (file) => {
-    const warning = expect.stringMatching(/changes the bytes.*--encoding binary/) as unknown;
-    expect(await stored(piped(latin(file)))).toEqual(['a', 'x\xc3\xa9', warning]);
+    await expect(stored(piped(latin(file)))).rejects.toThrow(/--encoding.*binary/);
     for (const mark of ['', '\xef\xbb\xbf'])
       expect(await stored(piped(latin(mark + file), 2, 'binary'))).toEqual(['a', 'x\xe9']);
   },

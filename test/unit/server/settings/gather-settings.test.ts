@@ -114,9 +114,7 @@ describe('a settings file', () => {
     ['UTF-8', Buffer.from(text)],
     ['UTF-8 with a byte order mark', Buffer.from(`\uFEFF${text}`)],
     ['UTF-16', Buffer.from(`\uFEFF${text}`, 'utf16le')],
-    ['UTF-16 without a byte order mark', Buffer.from(text, 'utf16le')],
     ['UTF-16, big-endian', Buffer.from(`\uFEFF${text}`, 'utf16le').swap16()],
-    ['UTF-16, big-endian, without a byte order mark', Buffer.from(text, 'utf16le').swap16()],
     ['UTF-8 with CR line endings', Buffer.from(text.replaceAll('\r\n', '\r'))],
   ])('may be saved as %s', (_encoding, bytes) => {
     expect(inFile(bytes)).toEqual(settings);
