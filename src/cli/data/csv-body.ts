@@ -63,8 +63,9 @@ export class CsvBody {
           continue;
         }
         if (!isOwn) this.#warnOfDialect(read);
+        const doubt = isOwn ? undefined : this.#escapeDoubt(read);
         const problem = keepHeaders === true ? undefined : this.#headerProblem(read);
-        const row = problem === undefined ? read : { problem, ...read };
+        const row = (doubt ?? problem) === undefined ? read : { doubt, problem, ...read };
         this.#isFirst = false;
         if (held !== undefined) rows.push(held);
         held = keepTotals !== true && TOTALS.test(label.trim()) ? row : undefined;
@@ -116,13 +117,17 @@ export class CsvBody {
     return names.has(first) && shared >= 2 && 2 * shared > titles.length;
   }
 
+  #escapeDoubt(row: Row): string | undefined {
+    if (this.#options.escape !== undefined || !seemsEscaped(row, this.#heading.layout.dialect))
+      return undefined;
+    return 'the backslashes may be escapes: pass --escape backslash if they are, or --escape none to keep them';
+  }
+
   /** Warns of a row that fits another reading of its quotes or backslashes. */
   #warnOfDialect(row: Row): void {
     const { line, text, cells = [] } = row;
     const { dialect, first } = this.#heading.layout;
     const warn = (topic: string, message: string): void => this.#input.warn(topic, message, line);
-    if (this.#options.escape === undefined && !dialect.hasEscapes && seemsEscaped(row, dialect))
-      warn('escape', 'backslashes are kept as text; pass --escape backslash if they are escapes');
     if (this.#options.quote !== undefined) return;
     if (dialect.quote === '"' && text.includes("'") && cells.some(isSingleQuoted))
       warn('single', 'single quotes are kept as text; pass --quote single to remove them');
@@ -170,15 +175,18 @@ function joinsRows(text: string, separator: string, width: number): boolean {
 /** Whether a row has backslashes, each of which begins an escape, and no doubled or stray quote. */
 function seemsEscaped({ text }: Row, { separator, quote }: CsvLayout['dialect']): boolean {
   if (!text.includes('\\')) return false;
-  // Outside TSV, `C:\new` is likelier than an escaped line feed.
-  const escapable = `\\"${separator}${separator === '\t' ? 'nrt' : ''}`;
+  const escapable = `\\"nrt0x\r\n${separator}`;
+  let hasEscape = false;
   for (let at = 0; at < text.length; at++) {
     if (text[at] === '\\') {
-      if (!escapable.includes(text[++at] ?? 'end')) return false;
+      const next = text[++at] ?? '\n';
+      if (escapable.includes(next)) hasEscape = true;
+      // Databases write \N for null, which is the same text in both readings.
+      else if (next !== 'N') return false;
     } else if (text[at] === quote) {
       const isEdge = [text[at - 1], text[at + 1]].some((one) => (one ?? separator) === separator);
       if (!isEdge) return false;
     }
   }
-  return true;
+  return hasEscape;
 }

@@ -5,6 +5,9 @@ import { invalidInput } from './file-errors.js';
 import type { Input } from './input.js';
 import { peekRows, type Row } from './rows.js';
 
+/** `backslash` is `once`, unless a cell may be escaped `twice`. */
+export const ESCAPES = ['none', 'backslash', 'once', 'twice'] as const;
+
 const SEPARATORS = [',', ';', '\t', '|'];
 /** The number of rows that detection compares. */
 const SAMPLE_ROWS = 60;
@@ -21,7 +24,7 @@ const ALTERNATIVE_SHARE = 0.8;
 export interface CsvOptions {
   readonly separator?: string | undefined;
   readonly quote?: string | undefined;
-  readonly escape?: 'backslash' | 'none' | undefined;
+  readonly escape?: (typeof ESCAPES)[number] | undefined;
   readonly headerLine?: number | undefined;
   /** The column names. They replace those in `headerLine`; without it, the table has no header. */
   readonly columns?: readonly string[] | undefined;
@@ -51,8 +54,8 @@ export interface CsvLayout {
 }
 
 /**
- * Reads the start of a table in each dialect and returns the best fit, with a warning if it is a
- * guess. `wanted` lists columns that the header should have. @throws KvError
+ * Reads the start of a table in each dialect and returns the one that fits.
+ * `wanted` lists columns that the header should have. @throws KvError
  */
 export async function detectLayout(
   input: Input,
@@ -65,28 +68,17 @@ export async function detectLayout(
   const quote = options.quote ?? (/^'[^'\r\n]*'[,;\t|] ?'/.test(head) ? "'" : '"');
   const firstLine = options.headerLine ?? (declared === undefined ? 1 : 2);
   const search = { wanted, firstLine, ...options };
-  const mayEscape = options.escape === undefined && quote !== '' && head.includes(`\\${quote}`);
+  const hasEscapes = (options.escape ?? 'none') !== 'none';
   const layouts: CsvLayout[] = [];
   for (const separator of given === undefined ? SEPARATORS : [given]) {
-    let dialect = { separator, quote, isSpaced: false, hasEscapes: options.escape === 'backslash' };
+    const dialect = { separator, quote, isSpaced: false, hasEscapes };
     let layout = await layoutIn(input, dialect, search);
     const later = layout?.first.cells?.slice(1) ?? [];
-    if (later.length > 0 && later.every((cell) => cell.startsWith(' '))) {
-      dialect = { ...dialect, isSpaced: true };
-      layout = await layoutIn(input, dialect, search);
-    }
-    if (mayEscape && layout?.strays !== 0) {
-      const escaped = await layoutIn(input, { ...dialect, hasEscapes: true }, search);
-      if (escaped?.strays === 0) layout = escaped;
-    }
+    if (later.length > 0 && later.every((cell) => cell.startsWith(' ')))
+      layout = await layoutIn(input, { ...dialect, isSpaced: true }, search);
     if (layout !== undefined) layouts.push(layout);
   }
   const layout = choose(input, layouts, search);
-  if (mayEscape && layout.dialect.hasEscapes)
-    input.warn(
-      'escape',
-      `\\${quote} is read as a quote; pass --escape backslash to confirm that, or --escape none to keep the backslashes`,
-    );
   // Only a header shows that the spaces belong to the layout.
   if (layout.dialect.isSpaced && options.columns !== undefined && options.headerLine === undefined)
     input.warn('spaces', 'the space after each separator is removed; quote a field to keep it');
@@ -94,7 +86,7 @@ export async function detectLayout(
   return layout;
 }
 
-/** @throws KvError if no layout was found, or if nothing suggests which separator is meant */
+/** @throws KvError if no layout was found, or if two separators fit */
 function choose(input: Input, layouts: CsvLayout[], search: Search): CsvLayout {
   const [top] = layouts.sort((a, b) => b.score - a.score || b.width - a.width);
   if (top === undefined)
@@ -114,21 +106,8 @@ function choose(input: Input, layouts: CsvLayout[], search: Search): CsvLayout {
   const [one, other] = [best, next].map(({ dialect }) =>
     dialect.separator === '\t' ? 'tab' : quoted(dialect.separator),
   );
-  const problem = `the separators ${one} and ${other} both fit`;
-  if (search.columns !== undefined && isUnlikely(best, next))
-    throw invalidInput(`${input.name}: ${problem}: choose one with --separator`);
-  input.warn('separator', `${problem}; ${one} is used, unless you pass --separator`);
-  return best;
-}
-
-/** Whether a first field holds the other separator, which is a tab or stands beside commas of text. */
-function isUnlikely({ dialect, rows }: CsvLayout, alternative: CsvLayout): boolean {
-  const other = alternative.dialect.separator;
-  // A comma in a number or before a space may be text.
-  const isText = ({ text }: Row): boolean => !/(?<!\d),(?! )|,(?![\d ])/.test(text);
-  return (
-    rows.some(({ cells = [] }) => cells[0]?.includes(other) === true) &&
-    (other === '\t' || (dialect.separator === ',' && rows.every(isText)))
+  throw invalidInput(
+    `${input.name}: the separators ${one} and ${other} both fit: choose one with --separator`,
   );
 }
 

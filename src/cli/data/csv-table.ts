@@ -19,6 +19,8 @@ import { readSample, type Table } from './table.js';
 const REASON_COLUMN = 'kv_rejected';
 const REJECTED_TABLE = new RegExp(`^["']?${REASON_COLUMN}\\b`);
 
+const INNER_ESCAPE = /\\(?:[\\nrt]|x[\da-f]{2})/g;
+
 export interface CsvTableOptions extends BodyOptions, TypeOptions {}
 
 /** Opens a CSV or TSV file whose header should have these columns, or else holds records. @throws KvError */
@@ -31,7 +33,7 @@ export async function openCsv(
   // A file of rejected rows has its own header, but is imported with the flags of the original.
   const isRejected = REJECTED_TABLE.test(await input.peek());
   const options: CsvTableOptions = isRejected
-    ? { ...given, headerLine: 1, columns: undefined, escape: given.escape ?? 'none' }
+    ? { ...given, headerLine: 1, columns: undefined }
     : given;
   const layout = await detectLayout(input, options, wanted);
   const { dialect, first } = layout;
@@ -60,8 +62,6 @@ export async function openCsv(
   const format = separator === '\t' ? 'tsv' : 'csv';
   const escape = dialect.hasEscapes ? 'backslash' : undefined;
   const padded = Array.from({ length: widthMax }, (_, i) => columns[i] ?? '');
-  // Escapes are not detected in a file of rejected rows, so it has them only if the flag says so.
-  const written = { ...dialect, hasEscapes: options.escape === 'backslash' };
   return {
     layout: { format, separator, quote, escape, headerLine: header?.line, columns, notes },
     sample: [],
@@ -71,9 +71,9 @@ export async function openCsv(
     emptyRows: () => body.emptyRows,
     fieldsOf,
     // The byte order mark tells a spreadsheet that this is UTF-8, and overrides --encoding.
-    rejectedHeader: `\uFEFF${csvLine([REASON_COLUMN, ...padded], written)}`,
+    rejectedHeader: `\uFEFF${csvLine([REASON_COLUMN, ...padded], dialect)}`,
     rejectedText: (row, reason) =>
-      csvLine([`line ${row.line}: ${reason}`, ...(row.cells ?? [])], written),
+      csvLine([`line ${row.line}: ${reason}`, ...(row.cells ?? [])], dialect),
   };
 }
 
@@ -168,7 +168,7 @@ interface Shape {
 function cellReader(
   { all, columns, widthMin, widthMax, isExport }: Shape,
   sample: readonly Row[],
-  options: TypeOptions,
+  options: CsvTableOptions,
 ) {
   const numbers = (options.numbers ?? []).map((name) => requireColumn('--number', name, columns));
   const dates = (options.dates ?? []).map((name) => requireColumn('--date', name, columns));
@@ -199,7 +199,7 @@ function cellReader(
       throw new RowError(`the row has ${countOf(cells.length, 'field')}, not ${columns.length}`);
     const width = usedWidth(row);
     const names = width > columns.length ? all.slice(0, width) : columns;
-    const values = names.map((_, i) => converters[i]!(cells[i] ?? ''));
+    const values = names.map((_, i) => converters[i]!(unescaped(cells[i] ?? '', options.escape)));
     return {
       names,
       text: (name) => values[names.indexOf(name)],
@@ -211,6 +211,23 @@ function cellReader(
     };
   };
   return { notes, fieldsOf, regular };
+}
+
+/** Undoes the escapes that cqlsh puts into text before it writes that as CSV. @throws RowError */
+function unescaped(cell: string, escape: CsvTableOptions['escape']): string {
+  if ((escape !== 'backslash' && escape !== 'twice') || !cell.includes('\\')) return cell;
+  const isEscaped = !withinLimit(cell).replaceAll(INNER_ESCAPE, '').includes('\\');
+  if (escape === 'backslash') {
+    if (!isEscaped) return cell;
+    throw new Doubt(
+      'the text may be escaped twice, as cqlsh writes it: pass --escape twice if it is, or --escape once',
+    );
+  }
+  if (!isEscaped) throw new RowError('the text is not escaped twice: pass --escape once');
+  return cell.replaceAll(
+    INNER_ESCAPE,
+    (one) => JSON.parse(`"${one.replace('x', 'u00')}"`) as string,
+  );
 }
 
 /** Gives up on a value early, because JSON can take six times as much memory. @throws RowError */

@@ -2,6 +2,7 @@ import { Flags, type Interfaces } from '@oclif/core';
 import { badUsage } from '../../core/errors.js';
 import { KEY_ENCODINGS } from '../../host/key-encoding.js';
 import { quoted } from '../../stdx/nearest.js';
+import { ESCAPES } from './csv-layout.js';
 import type { SourceOptions } from './import-source.js';
 import { parseTime } from './records.js';
 import { FILE_FORMATS } from './table.js';
@@ -101,8 +102,9 @@ export const SOURCE_FLAGS = {
   })(),
   escape: Flags.option({
     helpGroup: CSV,
-    summary: 'whether a backslash escapes the next character, as cqlsh writes [default: detected]',
-    options: ['backslash', 'none'] as const,
+    summary:
+      'whether backslashes are escapes; once or twice says how often, and cqlsh escapes twice',
+    options: ESCAPES,
   })(),
   'header-line': Flags.integer({
     helpGroup: CSV,

@@ -22,9 +22,9 @@ export interface Row {
   /** A CSV row has a quote that is neither escaped nor around a field. */
   readonly hasStrayQuote?: boolean;
   /** Why the row cannot be used, if its reader already knows. */
-  readonly problem?: string;
+  readonly problem?: string | undefined;
   /** The message of a `Doubt`, if its reader already has one. */
-  readonly doubt?: string;
+  readonly doubt?: string | undefined;
 }
 
 /** The parsed content of a row. */

@@ -187,7 +187,7 @@ it('meets any text with rows or a coded error, whatever its chunks', async () =>
 });
 
 it('reads every rejected row of a table back unchanged', async () => {
-  const escape = fc.constantFrom(undefined, 'backslash' as const);
+  const escape = fc.constantFrom(undefined, 'once' as const);
   await fc.assert(
     fc.asyncProperty(awkward, escape, async (cell, given) => {
       const options = { key: 'sku', value: 'v', escape: given };

@@ -9,29 +9,19 @@ const V = { value: 'v' };
 const MANY = `0,${'x'.repeat(300)}\n`.repeat(300);
 
 describe('separators', () => {
-  it.each(['a1;2,75\na2;10,10\n', 'a\tKnuth, Don\nb\tWirth, N\n', 'a\tx,y\n'])(
-    'asks which separator %j has',
-    async (content) => {
-      await expect(read(content, BARE)).rejects.toThrow('both fit: choose one with --separator');
-    },
-  );
+  it.each([
+    'a1;2,75\na2;10,10\n',
+    'a\tKnuth, Don\nb\tWirth, N\n',
+    'a\tx,y\n',
+    'a,red;blue\nb,tan;grey\n',
+    '1,2;3\n',
+    'a|x,y\n',
+  ])('asks which separator %j has', async (content) => {
+    await expect(read(content, BARE)).rejects.toThrow('both fit: choose one with --separator');
+  });
 
   it.each(['a.tsv', 'A.TSV.gz'])('takes tabs if they fit a file named %s', async (name) => {
     expect(await readAndWarn(named(name, 'a\tKnuth, Don\n'), BARE)).toEqual(['a Knuth, Don']);
-  });
-
-  it('warns when it takes the likelier of two separators', async () => {
-    const content = 'a,red;blue\nb,tan;grey\n';
-    const rows = ['a red;blue', 'b tan;grey'];
-    expect(await readAndWarn(content, BARE)).toEqual([...rows, has('--separator')]);
-    expect(await readAndWarn(content, { separator: ',', ...BARE })).toEqual(rows);
-  });
-
-  it.each([
-    ['1,2;3\n', '1 2;3'],
-    ['a|x,y\n', 'a|x y'],
-  ])('takes the comma in %j, and warns', async (content, row) => {
-    expect(await readAndWarn(content, BARE)).toEqual([row, has('--separator')]);
   });
 
   it('lets quotes and the other rows decide', async () => {
@@ -72,45 +62,58 @@ describe('quotes and escapes', () => {
   it.each([
     ['sku\tv\n1\t"Heroes"\n', '1 Heroes', '--quote none'],
     ["sku,v\n1,'x'\n", "1 'x'", '--quote single'],
-    ['sku,v\n1,C:\\\\tmp\n', '1 C:\\\\tmp', '--escape backslash'],
-    ['sku\tv\n1\ta\\nb\n', '1 a\\nb', '--escape backslash'],
   ])('warns of the other reading of %j', async (content, row, flag) => {
     expect(await readAndWarn(content, V)).toEqual([row, has(flag)]);
   });
 
-  it('detects backslash escapes inside and outside quotes', async () => {
+  it('reads backslash escapes inside and outside quotes', async () => {
     const content = String.raw`sku,v
 1,a \"b\" c\\d
 2,"[\"x\",\"y\"]"`;
-    const rows = ['1 a "b" c\\d', '2 ["x","y"]'];
-    expect(await readAndWarn(content, V)).toEqual([...rows, has('--escape none')]);
-    expect(await readAndWarn(content, { escape: 'backslash', ...V })).toEqual(rows);
+    await expect(read(content, V)).rejects.toThrow('--escape backslash');
+    expect(await read(content, { escape: 'backslash', ...V })).toEqual([
+      '1 a "b" c\\d',
+      '2 ["x","y"]',
+    ]);
   });
 
-  it('warns of an escape that comes after the sample', async () => {
-    const rows = await readAndWarn(`sku,v\n${MANY}1,a \\"b\\"\n`, V);
-    expect(rows.at(-1)).toMatch(/line 302: .*--escape backslash/);
+  it.each(['a \\"b\\"', 'C:\\\\tmp', 'a\\nb', 'a\\tb \\N', 'a\\'])(
+    'asks whether %s has escapes, however late',
+    async (cell) => {
+      const content = `sku,v\n${MANY}1,${cell}\n`;
+      expect((await read(content, V)).at(-1)).toMatch(/^302: .*--escape backslash/);
+      expect((await read(content, { escape: 'none', ...V })).at(-1)).toBe(`1 ${cell}`);
+    },
+  );
+
+  it('undoes both layers of cqlsh', async () => {
+    const content = String.raw`sku,v
+1,a\\nb \"c\" D:\\\\new\\x01`;
+    expect(await read(content, { escape: 'backslash', ...V })).toEqual([has('--escape twice')]);
+    expect(await read(content, { escape: 'twice', ...V })).toEqual(['1 a\nb "c" D:\\new\x01']);
+    expect(await read(content, { escape: 'once', ...V })).toEqual([
+      String.raw`1 a\nb "c" D:\\new\x01`,
+    ]);
   });
 
   it.each([
-    ['1,"C:\\new\\"', '1 C:\\new\\'],
+    ['1,"C:\\Users\\"', '1 C:\\Users\\'],
+    ['1,\\N', '1 \\N'],
     ['1,"{""a"":""\\""""}"', '1 {"a":"\\""}'],
     ['1,{"a":"\\""}', '1 {"a":"\\""}'],
   ])('keeps the backslashes of %j', async (line, row) => {
     expect(await readAndWarn(`sku,v\n${line}\n`, V)).toEqual([row]);
   });
 
-  it.each<SourceOptions>([{}, { escape: 'backslash' }])(
-    'reads rejected rows with escapes back unchanged',
-    async (how) => {
-      const content = 'sku,v\n1,a\\"b\\\\\\"c\\\\n\\,\n';
-      const { table } = await openSource(piped(content), { key: 'sku', ...how });
-      let rejected = table.rejectedHeader;
-      for await (const rows of table.rows)
-        for (const row of rows) rejected += table.rejectedText(row, 'a "reason"');
-      expect(await read(rejected, { ...how, ...V })).toEqual(['1 a"b\\"c\\n,']);
-    },
-  );
+  it('reads rejected rows with escapes back unchanged', async () => {
+    const how = { escape: 'once' } as const;
+    const content = 'sku,v\n1,a\\"b\\\\\\"c\\\\n\\,\n';
+    const { table } = await openSource(piped(content), { key: 'sku', ...how });
+    let rejected = table.rejectedHeader;
+    for await (const rows of table.rows)
+      for (const row of rows) rejected += table.rejectedText(row, 'a "reason"');
+    expect(await read(rejected, { ...how, ...V })).toEqual(['1 a"b\\"c\\n,']);
+  });
 });
 
 describe('headers', () => {
