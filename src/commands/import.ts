@@ -4,7 +4,6 @@ import { SOURCE_FLAGS, sourceOptions } from '../cli/data/import-flags.js';
 import { ImportParts } from '../cli/data/import-parts.js';
 import { previewImport, runImport, type ImportReport } from '../cli/data/import-run.js';
 import { Input } from '../cli/data/input.js';
-import { TTL_DOUBTS } from '../cli/data/lifetimes.js';
 import { ProgressLine } from '../cli/data/progress-line.js';
 import { recordItem } from '../cli/data/records.js';
 import { renderImport, renderLayout } from '../cli/data/render-import.js';
@@ -106,9 +105,7 @@ After Ctrl-C, a crash or an outage, run the same command to resume.`;
     const warn = async (): Promise<void> => {
       const fresh = this.wantsJson ? [] : [...warnings].slice(warned);
       warned += fresh.length;
-      for (const [topic, warning] of fresh)
-        if (!this.quiet || TTL_DOUBTS.has(topic))
-          await this.output.note(`${cleanText(`warning: ${warning}`)}\n`);
+      for (const [, warning] of fresh) await this.note(cleanText(`warning: ${warning}`));
     };
     try {
       const line = this.#progressLine('checked row');

@@ -47,8 +47,7 @@ export const SOURCE_FLAGS = {
     exclusive: ['expiry-column'],
   }),
   'ttl-unit': Flags.option({
-    summary:
-      'unit of the numbers in --ttl-column [default: from a name such as ttl_days, or else s]',
+    summary: 'unit of the numbers in --ttl-column [default: s for ttl, h for ttl_hours, and so on]',
     options: TTL_UNITS,
     dependsOn: ['ttl-column'],
   })(),

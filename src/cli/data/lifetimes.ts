@@ -13,17 +13,15 @@ import {
   type Path,
 } from './columns.js';
 import { expiryReader, isCompactDate, type ExpiryOptions } from './expiry-text.js';
-import { RowError } from './file-errors.js';
+import { Doubt } from './file-errors.js';
 import type { Input } from './input.js';
 import type { RecordValue } from './records.js';
 import type { Fields } from './rows.js';
 import type { Table } from './table.js';
-import { unitOfColumn } from './ttl-name.js';
 import {
   amountIn,
   durationIn,
   PLAIN_NUMBER,
-  ttlInWords,
   ttlOfAmount,
   unitName,
   unitSpelt,
@@ -53,8 +51,9 @@ const EXPIRY_NAME =
 /** How far the search for an unused column goes: its depth, rows, and cached names. */
 const SEARCH = { depth: 3, rows: 20, names: 1024 };
 
-/** The topics of the warnings that -q does not hide, because every TTL may be off by a factor. */
-export const TTL_DOUBTS: ReadonlySet<string> = new Set(['unit', 'row unit', 'point', 'ttl date']);
+/** The only names that give a number its unit. `ttl_min` may be a minimum, and `ttl_us` a region. */
+const TTL_WITH_UNIT =
+  /^ttl[ _-]?(|ms|millis|milliseconds|s|secs?|seconds|mins|minutes|h|hours|d|days|weeks)$/i;
 
 interface LifetimeReader {
   readonly path: Path;
@@ -117,9 +116,9 @@ function ttlReader(
   options: LifetimeOptions,
 ) {
   const given = options.ttlUnit;
-  const named = unitOfColumn(path, columns);
-  const unit = given ?? named.unit;
-  const reading = `the numbers in ${quoted(formatPath(path))} are read as ${unitName(unit)}`;
+  const word = TTL_WITH_UNIT.exec(path.at(-1) ?? '')?.[1];
+  const named = word ? unitSpelt(word) : undefined;
+  const column = quoted(formatPath(path));
   // --number has already respelt its columns.
   const isRespelt = options.numbers?.some((name) => findColumn(name, columns) === path[0]);
   const numbers = sample.map((cell) => cell.replace(/(?<=\d)\s?\p{L}+$/u, ''));
@@ -135,56 +134,40 @@ function ttlReader(
   const read = (text: string, row: Fields, warn: Warn): number => {
     const mark = markOf(row);
     const amount = amountIn(text, mark, advice);
-    if (advice && mark === undefined && /^[1-9]\d{0,2}\.\d{3}(?![\d.])/.test(text)) {
-      const doubt = `the point in the TTL ${quoted(text)} may group thousands`;
-      if (given === undefined && amount !== undefined) throw new RowError(`${doubt}: ${advice}`);
-      warn('point', `${doubt}, but is read as a decimal point; otherwise pass --decimal comma`);
-    }
+    if (advice && mark === undefined && /^[1-9]\d{0,2}\.\d{3}(?![\d.])/.test(text))
+      throw new Doubt(`the point in the TTL ${quoted(text)} may group thousands: ${advice}`);
     if (amount === undefined) return durationIn(text, warn, mark);
-    const own = unitOfRow(row, path, warn);
+    const own = unitField(row, path);
     if (given !== undefined) {
-      const other = own ?? (named.unit !== 's' ? named.unit : given);
-      const source = own === undefined ? 'name' : 'row';
+      const other = own?.unit ?? named ?? given;
       if (other !== given)
-        warn(
-          'given unit',
-          `${reading}, as --ttl-unit says, although the ${source} says ${unitName(other)}`,
-        );
+        warn('unit', `--ttl-unit applies to ${column}, although the file says ${unitName(other)}`);
       return ttlOfAmount(amount, given, true);
     }
-    if (own !== undefined) return ttlOfAmount(amount, own, true);
-    const ttlMs = ttlOfAmount(amount, unit);
+    if (own?.isOwn === true && own.unit !== undefined) return ttlOfAmount(amount, own.unit, true);
+    if (own !== undefined)
+      throw new Doubt(`${quoted(own.field)} may hold the unit of ${column}: pass --ttl-unit`);
+    if (word === undefined)
+      throw new Doubt(`${quoted(text)} in ${column} has no unit: pass --ttl-unit, such as s or d`);
     if (isCompactDate(text))
-      warn(
-        'ttl date',
-        `${reading}, but ${quoted(text)} looks like a date: use --expiry-column for dates`,
+      throw new Doubt(
+        `the TTL ${quoted(text)} may be a date: use --expiry-column, or pass --ttl-unit`,
       );
-    if (!named.isPlain) {
-      const example = amount > 0 ? `, so ${quoted(text)} means ${ttlInWords(ttlMs)}` : '';
-      warn('unit', `${reading}${example}; to confirm or change the unit, pass --ttl-unit`);
-    }
-    return ttlMs;
+    return ttlOfAmount(amount, named ?? 's');
   };
   return { amountOf, read };
 }
 
-/** Reads the field beside a TTL that names its unit: `ttl_unit` for `ttl`, or `ttl.unit` for `ttl.value`. */
-function unitOfRow(row: Fields, path: Path, warn: Warn): TtlUnit | undefined {
+/** Finds the field beside a TTL that may name its unit. Only `ttl_unit` is the own field of `ttl`. */
+function unitField(row: Fields, path: Path) {
   const [fields, name] = locate(row, path);
-  for (const field of fields?.names ?? []) {
+  const found = (fields?.names ?? []).flatMap((field) => {
     const text = /units?$/i.test(field) ? fields?.text(field)?.trim() : undefined;
-    if (!text) continue;
-    const unit = text === 'M' ? undefined : unitSpelt(text);
-    const owner = plainName(field).replace(/(?:time)?units?$/, '');
-    const isOwn = owner === plainName(name).replace(/value$|amount$/, '');
-    if (isOwn && unit !== undefined) return unit;
-    if (isOwn || (owner === '' && unit !== undefined))
-      warn(
-        'row unit',
-        `${quoted(text)} in ${quoted(field)} is not used as the unit of the TTL; --ttl-unit sets one`,
-      );
-  }
-  return undefined;
+    const isOwn = Boolean(text) && plainName(field) === `${plainName(name)}unit`;
+    const unit = !text || text === 'M' ? undefined : unitSpelt(text);
+    return isOwn || unit !== undefined ? [{ field, unit, isOwn }] : [];
+  });
+  return found.find(({ isOwn }) => isOwn) ?? found[0];
 }
 
 const plainName = (name: string): string => name.toLowerCase().replaceAll(/[^a-z\d]/g, '');

@@ -5,13 +5,10 @@ import { countOf, namesText } from '../../stdx/wording.js';
 import { document, timeText } from '../output/lines.js';
 import type { RenderOptions } from '../output/render-options.js';
 import { cleanText, showKey } from '../output/show-key.js';
-import { findPath, listColumns, parsePath } from './columns.js';
+import { listColumns } from './columns.js';
 import type { ImportReport } from './import-run.js';
-import type { ImportSource, SourceOptions } from './import-source.js';
+import type { ImportSource } from './import-source.js';
 import type { KeyRecord } from './records.js';
-import type { Table } from './table.js';
-import { unitOfColumn } from './ttl-name.js';
-import { unitName } from './ttl-text.js';
 
 const FORMATS = { csv: 'CSV', tsv: 'TSV', json: 'JSON', jsonl: 'JSON Lines' };
 /** Maximum characters of a value in a preview. JSON output has the full value. */
@@ -46,6 +43,7 @@ export function renderLayout(
   const text = [input.encoding, `${lineEnds} line ends`, ...(input.isGzip ? ['gzip'] : [])];
   const skipped = `line ${headerLine}; ${countOf(headerLine - 1, 'line')} above it skipped`;
   const value = options.value === undefined ? 'the row as JSON' : `column ${options.value}`;
+  const lifetime = options.ttlColumn ?? options.expiryColumn;
   const facts = [
     ['files', files > 1 ? `${files} with content; the first is ${input.name}` : ''],
     ['format', [FORMATS[format], ...dialect, ...text].join(', ')],
@@ -66,22 +64,13 @@ export function renderLayout(
         .filter(Boolean)
         .join(', '),
     ],
-    ['expiry', lifetimeText(table, options)],
+    ['expiry', lifetime === undefined ? '' : `column ${shortened(lifetime)}`],
     ['sample', input.sample.text ?? ''],
     ['ttl', ttlMs === undefined ? '' : formatDuration(ttlMs)],
     ...notes.slice(0, NOTES_SHOWN).map((note) => ['note', note] as const),
   ] as const;
   const lines = facts.flatMap(([label, fact]) => (fact === '' ? [] : label.padEnd(9) + fact));
   return cleanText(lines.join('\n'));
-}
-
-function lifetimeText({ layout, sample }: Table, options: SourceOptions): string {
-  const { ttlColumn, expiryColumn, ttlUnit } = options;
-  if (ttlColumn === undefined) return expiryColumn ? `column ${shortened(expiryColumn)}` : '';
-  const { columns } = layout;
-  const path = findPath(ttlColumn, { columns, sample }) ?? parsePath(ttlColumn);
-  const unit = unitName(ttlUnit ?? unitOfColumn(path, columns).unit);
-  return `column ${shortened(ttlColumn)}; the default unit is ${unit}`;
 }
 
 /** Renders the result of an import or a dry run. */
