@@ -1,7 +1,8 @@
 import { Args } from '@oclif/core';
 import { ClientCommand } from '../cli/client-command.js';
 import { durationFlag, KEY_FLAGS, LEVEL_FLAGS } from '../cli/flags.js';
-import { idFacts, operationOptions, runOnKeys, writeId } from '../cli/keys/key-operations.js';
+import { idFacts } from '../cli/keys/id-facts.js';
+import { operationOptions, runOnKeys, writeId } from '../cli/keys/key-operations.js';
 import { parseKey } from '../cli/keys/keys.js';
 import { ID_FLAG, integerIn } from '../cli/keys/mode-flags.js';
 import { NAMESPACE_FLAG } from '../cli/namespace/namespace-flags.js';

@@ -62,9 +62,9 @@ A cursor file says what was printed. If the reader of a pipe fails, those change
       );
     const file = new CursorFile(flags['cursor-file'], '', sink.isFile() ? syncOutput : undefined);
     const options = { cursor: await file.load(), snapshot, history, ...feedOptions(flags, this) };
-    const render = (one: Change): string =>
-      isText ? renderChange(one, renderOptions) : changeLine(one);
     const namespace = cleanText(flags.namespace ?? 'default');
+    const render = (one: Change): string =>
+      isText ? renderChange(one, renderOptions) : changeLine(one, namespace);
     let pages = 0;
     let count = 0;
     if (options.cursor !== undefined && (snapshot || history))

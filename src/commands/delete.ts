@@ -3,8 +3,8 @@ import { ClientCommand } from '../cli/client-command.js';
 import { EXIT } from '../cli/errors/exit-codes.js';
 import { KEY_FLAGS, LEVEL_FLAGS } from '../cli/flags.js';
 import { deleteKey } from '../cli/keys/delete-key.js';
+import { idFacts } from '../cli/keys/id-facts.js';
 import {
-  idFacts,
   operationOptions,
   requireKey,
   runBatch,
@@ -13,6 +13,7 @@ import {
 } from '../cli/keys/key-operations.js';
 import { parseKey } from '../cli/keys/keys.js';
 import { CONDITION_FLAGS, conditionOptions, CONTEXT_FLAG } from '../cli/keys/mode-flags.js';
+import { ignoreFieldsFlag } from '../cli/keys/record-flags.js';
 import { renderWritten } from '../cli/keys/render-written.js';
 import { NAMESPACE_FLAG } from '../cli/namespace/namespace-flags.js';
 import { writeWarnings, writtenItem } from '../cli/output/results.js';
@@ -24,7 +25,7 @@ export default class Delete extends ClientCommand {
 
   static override readonly description = `In a serial namespace, a condition that does not hold exits with 4. In a siblings namespace, the command reads the key and deletes the siblings that it finds.
 
-With --batch, each input line is a key, or JSON such as {"key":"a"}; a file from \`kv export\` also works. The output is one line of JSON for each, in order.`;
+With --batch, each input line is a key, or JSON such as {"key":"a"}; a file from \`kv export\` also works. A line fails if it names another namespace. If it names none and the cluster has several, pass -n. The output is one line of JSON for each, in order.`;
 
   static override readonly usage = '<%= command.id %> KEY..';
 
@@ -48,6 +49,7 @@ With --batch, each input line is a key, or JSON such as {"key":"a"}; a file from
     ...KEY_FLAGS,
     ...CONDITION_FLAGS,
     ...CONTEXT_FLAG,
+    'ignore-fields': ignoreFieldsFlag({ dependsOn: ['batch'] }),
     batch: Flags.boolean({
       summary: 'read keys from a file or standard input, and print JSON Lines',
       exclusive: ['if-version', 'id', 'causal-context'],
@@ -63,7 +65,11 @@ With --batch, each input line is a key, or JSON such as {"key":"a"}; a file from
     if (flags.batch) {
       const options = { ...operationOptions(flags), ...conditions };
       this.unreadExit = EXIT.unread;
-      await runBatch(this, { flags, files: args.key ?? [] }, { kind: 'delete', encoding, options });
+      await runBatch(
+        this,
+        { flags, raw, files: args.key ?? [] },
+        { kind: 'delete', encoding, options },
+      );
       return;
     }
     const keys = requireKey(args.key).map((text) => parseKey(text, encoding));
@@ -84,8 +90,9 @@ With --batch, each input line is a key, or JSON such as {"key":"a"}; a file from
       id,
       run: (client, key) => deleteKey(client, key, options),
     });
+    const { namespace = 'default' } = flags;
     const each = items.map(({ key, result }) => {
-      const item = { ...writtenItem(key, encoding, result), ...idFacts(id, result) };
+      const item = { ...writtenItem(key, encoding, result), namespace, ...idFacts(id, result) };
       // A single key also has its fields at the top level, as in `put`.
       return { result: { ...item, items: [item] }, warnings: writeWarnings([result]) };
     });

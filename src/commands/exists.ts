@@ -35,8 +35,9 @@ export default class Exists extends ClientCommand {
       run: (client, one) => client.exists(one, options),
     });
     const { result } = items[0]!;
+    const item = readItem(key, encoding, { result, withValue: false });
     await this.print({
-      result: { items: [readItem(key, encoding, { result, withValue: false })] },
+      result: { items: [{ ...item, namespace: flags.namespace ?? 'default' }] },
       text: () => (flags.quiet ? '' : `${result.found ? 'yes' : 'no'}\n`),
       exit: result.found ? undefined : EXIT.notFound,
     });

@@ -66,8 +66,8 @@ The file appears only when it is complete, and only its owner can read it. If it
     tuneHeap(BULK_GROWING_PERCENT);
     const file = ['-', '/dev/stdout'].includes(flags.output) ? undefined : flags.output;
     const format = flags.format ?? (file === undefined ? 'jsonl' : formatOfName(file));
-    const writer = exportWriter(format, !flags['no-header']);
     const { namespace = 'default', consistency: level } = flags;
+    const writer = exportWriter(format, namespace, !flags['no-header']);
     const prefix = flags.prefix ? parseKey(flags.prefix, flags['key-encoding']) : undefined;
     // The data, or the next command in a pipe, may be drawing on the same terminal.
     const screen = this.quiet || file === undefined ? {} : process.stderr;

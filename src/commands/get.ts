@@ -12,6 +12,7 @@ import {
   type FinishedKey,
 } from '../cli/keys/key-operations.js';
 import { parseKey } from '../cli/keys/keys.js';
+import { ignoreFieldsFlag } from '../cli/keys/record-flags.js';
 import { siblingCount, siblingLines } from '../cli/keys/siblings.js';
 import {
   frameValues,
@@ -75,6 +76,7 @@ Exits with 3 if any key is not found. Exits with 4 if a key has several siblings
     ...LEVEL_FLAGS,
     ...NAMESPACE_FLAG,
     ...KEY_FLAGS,
+    'ignore-fields': ignoreFieldsFlag({ dependsOn: ['batch'] }),
     batch: Flags.boolean({
       summary: 'read keys from a file or standard input, and print JSON Lines',
       exclusive: ['out', 'raw', 'hex'],
@@ -98,7 +100,11 @@ Exits with 3 if any key is not found. Exits with 4 if a key has several siblings
     const encoding = flags['key-encoding'];
     const options = { maxStaleMs: flags['max-stale'], ...operationOptions(flags) };
     if (flags.batch) {
-      await runBatch(this, { flags, files: args.key ?? [] }, { kind: 'get', encoding, options });
+      await runBatch(
+        this,
+        { flags, raw, files: args.key ?? [] },
+        { kind: 'get', encoding, options },
+      );
       return;
     }
     const keys = requireKey(args.key).map((text) => parseKey(text, encoding));
@@ -127,7 +133,11 @@ Exits with 3 if any key is not found. Exits with 4 if a key has several siblings
       await this.#save(flags.out, items[0]!, form);
       return;
     }
-    const documents = items.map(({ key, result }) => getItem(key, encoding, result));
+    const { namespace = 'default' } = flags;
+    const documents = items.map(({ key, result }) => ({
+      ...getItem(key, encoding, result),
+      namespace,
+    }));
     await this.print({
       result: { items: documents },
       each: documents.map((item) => ({ result: { items: [item] } })),

@@ -143,6 +143,7 @@ Before --mend, or the first copy, overwrites or deletes a value, it saves it in 
     return UndoFile.prepare({
       path: flags['undo-file'],
       name: `kv-undo-${targetName(flags)}-${time.replace('T', '-')}${share}.jsonl`,
+      namespace: targetName(flags),
       cursorPath: flags['cursor-file'],
       env: process.env,
       onCreated: async (path, full) => {

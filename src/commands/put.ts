@@ -2,8 +2,8 @@ import { Args, Flags } from '@oclif/core';
 import { ClientCommand } from '../cli/client-command.js';
 import { EXIT } from '../cli/errors/exit-codes.js';
 import { durationFlag, KEY_FLAGS, LEVEL_FLAGS, pathFlag } from '../cli/flags.js';
+import { idFacts } from '../cli/keys/id-facts.js';
 import {
-  idFacts,
   operationOptions,
   requireKey,
   runBatch,
@@ -17,6 +17,7 @@ import {
   CONTEXT_FLAG,
   IF_ABSENT_FLAG,
 } from '../cli/keys/mode-flags.js';
+import { ignoreFieldsFlag } from '../cli/keys/record-flags.js';
 import { renderWritten } from '../cli/keys/render-written.js';
 import { readValue } from '../cli/keys/value-input.js';
 import { NAMESPACE_FLAG } from '../cli/namespace/namespace-flags.js';
@@ -36,7 +37,7 @@ In scripts, use --value="$v". It stores the variable literally, even if it is em
 
 In a serial namespace, a condition that does not hold exits with 4. In a siblings namespace, a put without --causal-context adds a sibling.
 
-With --batch, each input line is JSON such as {"key":"a","value":"b","ttl":"1h"}; a file from \`kv export\` also works. Other fields are ignored with a warning, but a likely misspelling such as expires_at fails its line. The output is one line of JSON for each, in order.`;
+With --batch, each input line is JSON such as {"key":"a","value":"b","ttl":"1h"}; a file from \`kv export\` also works. A line fails if it has an unknown field, or names another namespace. The output is one line of JSON for each, in order.`;
 
   static override readonly usage = '<%= command.id %> KEY [VALUE]';
 
@@ -68,6 +69,7 @@ With --batch, each input line is JSON such as {"key":"a","value":"b","ttl":"1h"}
     ...IF_ABSENT_FLAG,
     ...CONDITION_FLAGS,
     ...CONTEXT_FLAG,
+    'ignore-fields': ignoreFieldsFlag({ dependsOn: ['batch'] }),
     batch: Flags.boolean({
       summary: 'read JSON Lines from a file or standard input, and print JSON Lines',
       exclusive: ['value', 'file', 'if-version', 'id', 'causal-context'],
@@ -97,7 +99,7 @@ With --batch, each input line is JSON such as {"key":"a","value":"b","ttl":"1h"}
       this.unreadExit = EXIT.unread;
       await runBatch(
         this,
-        { flags, files: [args.key, args.value] },
+        { flags, raw, files: [args.key, args.value] },
         { kind: 'put', encoding, options },
       );
       return;

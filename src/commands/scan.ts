@@ -108,6 +108,7 @@ A scan that stops early prints a cursor from which to continue. --timeout applie
       output,
       format,
       renderOptions,
+      namespace: flags.namespace ?? 'default',
       encoding: flags['key-encoding'],
       keysOnly: flags.keys,
       countsOnly: flags.count,

@@ -1,6 +1,7 @@
 import { ClientCommand } from '../cli/client-command.js';
 import { durationFlag, KEY_FLAGS, LEVEL_FLAGS } from '../cli/flags.js';
-import { idFacts, operationOptions, runOnKeys, writeId } from '../cli/keys/key-operations.js';
+import { idFacts } from '../cli/keys/id-facts.js';
+import { operationOptions, runOnKeys, writeId } from '../cli/keys/key-operations.js';
 import { ID_FLAG, parseTransaction, TRANSACTION_FLAGS } from '../cli/keys/mode-flags.js';
 import { renderTransaction } from '../cli/keys/render-written.js';
 import { NAMESPACE_FLAG } from '../cli/namespace/namespace-flags.js';

@@ -1,42 +1,65 @@
 import { KvError } from '../../core/errors.js';
+import { listedKeyAdvice } from '../keys/listed-key.js';
 import { findColumn, listColumns } from './columns.js';
 import type { CsvOptions } from './csv-layout.js';
 import { openCsv } from './csv-table.js';
-import { invalidInput, RowError } from './file-errors.js';
+import { Doubt, invalidInput, RowError } from './file-errors.js';
 import type { Input } from './input.js';
+import { JsonFields } from './json-fields.js';
 import { findWrapper, jsonFormatOf } from './json-layout.js';
 import { JsonSplitter } from './json-splitter.js';
-import { jsonFields } from './json-table.js';
 import { STORED_FIELDS } from './records.js';
 import { lineSplitter, splitRows, type Fields, type Row } from './rows.js';
 import type { Table } from './table.js';
 
 /** The end of a row that `kv export --no-header` wrote as CSV. */
-const EXPORTED_ROW = /,(?:utf8|base64),(?:(?:utf8|base64),[^,]*,$|,,"\[)/;
+const EXPORTED_ROW = /,(?:utf8|base64),(?:(?:utf8|base64),[^,]*,(?:,[^,]*)?$|,,"\[)/;
 const TITLE_LINES_MAX = 60;
 const AS_JSON = 'write JSON lines such as {"key":"a"}';
+
+/** How the lines of a batch are read. */
+export interface BatchReading {
+  readonly kind: 'get' | 'put' | 'delete';
+  /** The user has chosen the encoding of the keys, so a plain key is never in doubt. */
+  readonly isLiteral?: boolean;
+  /** The fields that the batch treats as absent. */
+  readonly ignoredFields?: readonly string[] | undefined;
+}
 
 /** The lines of a batch. */
 export type BatchSource = Pick<Table, 'rows' | 'fieldsOf'>;
 
 /**
- * Opens JSON records, a table of records, or plain keys if `takesKeys`. The first line decides, so a
+ * Opens JSON records, a table of records, or plain keys unless for a put. The first line decides, so a
  * damaged line never becomes a key. @throws KvError
  */
-export async function openBatch(input: Input, takesKeys: boolean): Promise<BatchSource> {
+export async function openBatch(input: Input, reading: BatchReading): Promise<BatchSource> {
   const head = await input.peek((text) =>
     /^\s*[[{][ \t]*[\r\n]/.test(text) ? /^\s*.\s*\S/.test(text) : /[\r\n]/.test(text.trimStart()),
   );
   const isNamedJson = ['.json', '.jsonl', '.ndjson'].includes(input.extension);
   const format = jsonFormatOf(head) ?? (isNamedJson && /^\s*\[/.test(head) ? 'json' : undefined);
   if (format !== undefined) {
-    const wrapper = await findWrapper(input, { format, keys: undefined, isBatch: true });
+    const wrapper = await findWrapper(input, {
+      format,
+      keys: undefined,
+      isBatch: true,
+      ignoredFields: reading.ignoredFields,
+    });
     const rows = splitRows(input, new JsonSplitter(wrapper ? 'json' : format, wrapper));
-    return { rows, fieldsOf: (row) => jsonFields(input, row) };
+    return { rows, fieldsOf: ({ text }) => new JsonFields(text, true) };
   }
   const header = findHeader(input, head.split(/\r\n?|\n/));
-  if (header !== undefined) return await openCsv(input, { keepTotals: true, ...header }, undefined);
-  if (takesKeys || head.trim() === '') return { rows: keyRows(input), fieldsOf: keyFields };
+  if (header !== undefined) {
+    const table = await openCsv(input, { keepTotals: true, ...header }, undefined);
+    const fieldsOf = (row: Row): Fields => {
+      if (row.doubt === undefined) return table.fieldsOf(row);
+      throw new Doubt(`${row.doubt}; only kv import has these flags`);
+    };
+    return { rows: table.rows, fieldsOf };
+  }
+  if (reading.kind !== 'put' || head.trim() === '')
+    return { rows: keyRows(input), fieldsOf: (row) => keyFields(row, reading) };
   const message = `${input.name} is not JSON Lines: write lines like {"key":"a","value":"b"}`;
   throw new KvError('KV_INPUT_INVALID', message, { hints: ['kv help import'] });
 }
@@ -60,9 +83,7 @@ function findHeader(input: Input, lines: readonly string[]): CsvOptions | undefi
     const isRecords =
       fields.includes('key') && (fields.includes('value') || !fields.includes(undefined));
     if (!isRecords || (fields.length === 1 && (at > 0 || !isNamedTable))) continue;
-    const headerLine = first + at + 1;
-    if (at > 0) input.warn('above', 'the lines above this header are skipped', headerLine);
-    return { separator, headerLine };
+    return { separator, headerLine: at === 0 ? first + 1 : undefined };
   }
   const { names, fields } = rows[0]!;
   const isHeader =
@@ -74,20 +95,13 @@ function findHeader(input: Input, lines: readonly string[]): CsvOptions | undefi
   );
 }
 
-/** Yields plain keys, and warns of lines that are probably more than a key. */
+/** Yields plain keys, and warns if they may be the rows of a table. */
 async function* keyRows(input: Input): AsyncGenerator<readonly Row[]> {
   /** The separators that every line so far has. */
   let shared: readonly string[] | undefined;
   for await (const rows of splitRows(input, lineSplitter())) {
-    for (const { line, text } of rows) {
-      const warn = (topic: string, part: string): void =>
-        input.warn(topic, `${part} taken as part of the key; remove them, or ${AS_JSON}`, line);
-      if (shared === undefined && /^(?:keys?|id)$/i.test(text))
-        input.warn('header', 'the line is taken as a key, although it may be a header', line);
-      if (/^(["']).*\1,?$/.test(text)) warn('quotes', 'the quotes are');
-      if (text !== text.trim()) warn('space', 'the spaces around it are');
+    for (const { text } of rows)
       shared = (shared ?? [',', ';', '|']).filter((one) => text.includes(one));
-    }
     yield rows;
   }
   if (shared?.[0] !== undefined)
@@ -97,13 +111,26 @@ async function* keyRows(input: Input): AsyncGenerator<readonly Row[]> {
     );
 }
 
+/** Says why a line may not be the key that it spells. */
+function keyDoubt({ line, text }: Row): string | undefined {
+  if (line === 1 && /^(?:keys?|id)$/i.test(text)) return 'the line may be a header: remove it';
+  if (/^(["']).*\1,?$/.test(text)) return 'the key is in quotes: remove them';
+  if (text !== text.trim()) return 'the key has spaces around it: remove them';
+  if (listedKeyAdvice(text) === undefined) return undefined;
+  return 'the key may be shown in hex: pipe the scan with --json';
+}
+
 /** Turns a plain key into a record, unless the line is evidently something else. @throws RowError */
-function keyFields({ text }: Row): Fields {
+function keyFields(row: Row, { isLiteral = false }: BatchReading): Fields {
+  const { text } = row;
   if (text.includes('\t')) throw new RowError('the line has a tab: list only keys, or use JSON');
   if (/^\s*\{\s*"/.test(text) && /"key"\s*:/.test(text))
     throw new RowError('the line is JSON, but the first line is a plain key: use one form for all');
   if (EXPORTED_ROW.test(text))
     throw new RowError('the line is a row of an export without its header: keep the header');
+  const doubt = isLiteral ? undefined : keyDoubt(row);
+  if (doubt !== undefined)
+    throw new Doubt(`${doubt}, or pass --key-encoding utf8 to take each line literally`);
   return {
     names: ['key'],
     text: (name) => (name === 'key' ? text : undefined),

@@ -1,6 +1,7 @@
 import type { KvClient } from '../../client/client.js';
 import type { GetOptions, PutOptions } from '../../client/options.js';
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
+import { userNamespaces } from '../../core/metadata/restart-lease.js';
 import { parseVersion } from '../../core/version/version.js';
 import { encodeKey, type KeyEncoding } from '../../host/key-encoding.js';
 import { assert } from '../../stdx/assert.js';
@@ -9,23 +10,23 @@ import { quoted } from '../../stdx/nearest.js';
 import { countOf } from '../../stdx/wording.js';
 import { EXIT, failureOf, Interrupted } from '../errors/exit-codes.js';
 import { deleteKey } from '../keys/delete-key.js';
-import { listedKeyAdvice } from '../keys/listed-key.js';
+import { idFacts } from '../keys/id-facts.js';
 import { getItem, writeWarnings, writtenItem } from '../output/results.js';
-import { openBatch, type BatchSource } from './batch-source.js';
+import { openBatch, type BatchReading, type BatchSource } from './batch-source.js';
 import { clusterClock } from './cluster-clock.js';
-import { CONDITIONS, ExtraFields } from './extra-fields.js';
+import { unlessInvalid } from './columns.js';
+import { fieldCheck, namespaceMismatch, without } from './extra-fields.js';
 import { invalidInput, RowError } from './file-errors.js';
 import type { Input } from './input.js';
-import { decodingAdvice, storeOf } from './other-stores.js';
 import { Pipeline, type RowOutcome, type Task } from './pipeline.js';
 import {
   decodeBytes,
+  isPrinted,
   jsonLine,
   RECORD_FIELDS,
   recordKey,
   recordValue,
   requiredText,
-  STORED_FIELDS,
 } from './records.js';
 import { retryWhileLimited } from './retry-while-limited.js';
 import type { Fields, Row } from './rows.js';
@@ -33,17 +34,10 @@ import { fingerprintOf } from './seen-keys.js';
 
 /** Fewer reads run at once, because each may return a large value. */
 const AT_ONCE = { get: 128, put: 1024, delete: 1024 };
-const LINE_FIELDS = new Set([...RECORD_FIELDS, ...CONDITIONS, 'id']);
-/** The fields whose misspelling would change what a line does. Too many names resemble `id`. */
-const USED_FIELDS = {
-  get: ['encoding'],
-  delete: ['encoding', 'context', ...CONDITIONS],
-  put: [...STORED_FIELDS, 'context', ...CONDITIONS],
-};
+const CONDITIONS = ['ifAbsent', 'ifVersion', 'ifValue'];
 
 /** An operation to run for every line of the input. */
-export interface BatchJob {
-  readonly kind: 'get' | 'put' | 'delete';
+export interface BatchJob extends BatchReading {
   readonly encoding: KeyEncoding;
   /** The options from the flags. A line's own fields override them. */
   readonly options: PutOptions & GetOptions;
@@ -74,7 +68,10 @@ export class Batch {
   /** The keys of rows in flight, for their error lines. */
   readonly #keys = new Map<Row, Uint8Array>();
   #source: BatchSource | undefined;
-  #isFirst = true;
+  readonly #namespace: string;
+  readonly #checkFields: (fields: Fields) => void;
+  /** The lines must name their namespace, because no flag does. */
+  #needsNamespace = false;
   #clock: Promise<() => number> | undefined;
   #lines = 0;
   #failed = 0;
@@ -86,24 +83,18 @@ export class Batch {
   constructor(job: BatchJob, env: BatchEnv) {
     this.#job = job;
     this.#env = env;
+    this.#namespace = job.options.namespace ?? 'default';
+    this.#checkFields = fieldCheck([
+      ...RECORD_FIELDS,
+      ...(job.kind === 'get' ? [] : [...CONDITIONS, 'id']),
+    ]);
   }
 
   /** @throws KvError or Interrupted if it stops early. Lines without a result were not sent. */
   async run(input: Input): Promise<BatchEnd> {
-    const extra = new ExtraFields(input, USED_FIELDS[this.#job.kind], LINE_FIELDS);
-    const check = (fields: Fields, line: number): void => {
-      const store = this.#isFirst && this.#job.kind === 'put' ? storeOf([fields]) : undefined;
-      if (store !== undefined) input.warn('store', decodingAdvice(store));
-      this.#isFirst = false;
-      extra.check(fields.names, line);
-      const isText = this.#job.encoding === 'utf8' && !fields.text('encoding');
-      const listed = isText ? listedKeyAdvice(fields.text('key') ?? '') : undefined;
-      if (listed !== undefined)
-        input.warn('listed', `${listed}, or pipe the scan with --json`, line);
-    };
     const pipeline: Pipeline<LineResult> = new Pipeline<LineResult>({
       atOnce: AT_ONCE[this.#job.kind],
-      prepare: (row) => this.#prepare(row, pipeline.halted, check),
+      prepare: (row) => this.#prepare(row, pipeline.halted),
       report: (settled) => this.#env.write(settled.map((one) => this.#lineOf(one)).join('')),
     });
     const reason = await pipeline.run(this.#rows(input), this.#env.signal);
@@ -117,20 +108,46 @@ export class Batch {
 
   /** Opens the input inside the pipeline, so that Ctrl-C also ends the wait for a first line. */
   async *#rows(input: Input): AsyncGenerator<readonly Row[]> {
-    this.#source = await openBatch(input, this.#job.kind !== 'put');
-    yield* this.#source.rows;
+    const source = (this.#source = await openBatch(input, this.#job));
+    let isFirst = true;
+    for await (const rows of source.rows) {
+      if (isFirst && rows[0] !== undefined) await this.#checkStart(rows[0]);
+      isFirst &&= rows.length === 0;
+      yield rows;
+    }
   }
 
-  #prepare(
-    row: Row,
-    halted: AbortSignal,
-    check: (fields: Fields, line: number) => void,
-  ): Task<LineResult> {
+  /** Refuses the whole batch if its first line is meant for another namespace. @throws KvError */
+  async #checkStart(row: Row): Promise<void> {
+    const { kind, options } = this.#job;
+    const fields = unlessInvalid(() => this.#fieldsOf(row));
+    if (kind === 'delete' && options.namespace === undefined) {
+      const { namespaces } = await this.#env.client.namespaces();
+      this.#needsNamespace = userNamespaces(namespaces).length > 1;
+    }
+    const problem = fields && this.#namespaceProblem(fields);
+    if (problem !== undefined) throw badUsage(`line ${row.line}: ${problem}`);
+  }
+
+  #namespaceProblem(fields: Fields): string | undefined {
+    if (this.#needsNamespace && !fields.text('namespace'))
+      return 'the key names no namespace, and the cluster has several: choose one with -n, such as -n default';
+    const mismatch = namespaceMismatch(fields, this.#namespace);
+    return mismatch && `${mismatch}, or choose another with -n and pass --ignore-fields namespace`;
+  }
+
+  #fieldsOf(row: Row): Fields {
     assert(this.#source !== undefined, 'a row comes from an open source');
-    const fields = this.#source.fieldsOf(row);
+    return without(this.#source.fieldsOf(row), this.#job.ignoredFields ?? []);
+  }
+
+  #prepare(row: Row, halted: AbortSignal): Task<LineResult> {
+    const fields = this.#fieldsOf(row);
     const key = recordKey(fields, this.#job.encoding);
     this.#keys.set(row, key);
-    check(fields, row.line);
+    this.#checkFields(fields);
+    const problem = this.#namespaceProblem(fields);
+    if (problem !== undefined) throw new RowError(problem);
     return {
       lane: fingerprintOf(key),
       run: (signal) => {
@@ -155,7 +172,8 @@ export class Batch {
       ? this.#put(key, fields, options)
       : deleteKey(this.#env.client, key, options));
     this.#mayHaveWritten = true;
-    const item = writtenItem(key, this.#job.encoding, result);
+    const id = options.id === undefined ? undefined : { text: options.id, isGiven: true };
+    const item = Object.assign(writtenItem(key, this.#job.encoding, result), idFacts(id, result));
     const warnings = writeWarnings([result]);
     return { item: warnings.length === 0 ? item : { ...item, warnings }, exit: EXIT.done };
   }
@@ -168,6 +186,8 @@ export class Batch {
       );
     const { client } = this.#env;
     const { value, expiresAtMs, ttlMs = options.ttlMs } = recordValue(fields);
+    if ((expiresAtMs ?? ttlMs) === undefined && isPrinted(fields))
+      return await client.put(key, value, { ...options, expiresAtMs: 'never' });
     if (expiresAtMs === undefined) return await client.put(key, value, { ...options, ttlMs });
     if (expiresAtMs <= (await this.#clusterMs())) throw new RowError('expiresAt is in the past');
     return await client.put(key, value, { ...options, ttlMs: undefined, expiresAtMs });
@@ -191,7 +211,7 @@ export class Batch {
     this.#lines += 1;
     if (settled.kind === 'done') {
       this.#resultExit = Math.max(this.#resultExit, settled.result.exit);
-      return jsonLine(settled.result.item);
+      return jsonLine(Object.assign(settled.result.item, { namespace: this.#namespace }));
     }
     const thrown = settled.error;
     const { error, exit } = failureOf(
@@ -204,7 +224,12 @@ export class Batch {
     this.#firstFailure ??= `line ${row.line}: ${message}`;
     this.#mayHaveWritten ||= outcome !== 'not_applied';
     const named = key && encodeKey(key, this.#job.encoding);
-    const item = { key: named?.text, encoding: named?.encoding, line: row.line };
+    const item = {
+      key: named?.text,
+      encoding: named?.encoding,
+      namespace: this.#namespace,
+      line: row.line,
+    };
     return jsonLine({ ...item, error: { code, message, outcome } });
   }
 

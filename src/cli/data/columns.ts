@@ -43,10 +43,10 @@ export function listColumns(columns: readonly string[]): string {
   return columns.slice(0, LISTED).map(quoted).join(', ') + more;
 }
 
-/** Splits `a.b[0].c` or `a.b.0.c` into its names. `\.` is a dot in a name. */
+/** Splits `a.b[0][c]` or `a.b.0.c` into its names. `\.` is a dot in a name. */
 export function parsePath(text: string): Path {
   return text
-    .replaceAll(/\[(\d+)\]/g, '.$1')
+    .replaceAll(/\[([\w$]+)\]/g, '.$1')
     .split(/(?<!\\)\./)
     .map((name) => name.replaceAll('\\.', '.'));
 }

@@ -1,4 +1,3 @@
-import { quoted } from '../../stdx/nearest.js';
 import type { CsvLayout, CsvOptions } from './csv-layout.js';
 import { filledCells } from './csv-splitter.js';
 import { invalidInput } from './file-errors.js';
@@ -30,7 +29,7 @@ interface Heading {
   readonly isOwn: boolean;
 }
 
-/** Drops the header and empty rows, marks rows that are not data, and warns of doubtful ones. */
+/** Drops the header and empty rows, and marks the rows that are not data or are in doubt. */
 export class CsvBody {
   emptyRows = 0;
   readonly #input: Input;
@@ -62,9 +61,8 @@ export class CsvBody {
           this.emptyRows += 1;
           continue;
         }
-        if (!isOwn) this.#warnOfDialect(read);
-        const doubt = isOwn ? undefined : this.#escapeDoubt(read);
         const problem = keepHeaders === true ? undefined : this.#headerProblem(read);
+        const doubt = isOwn || problem !== undefined ? undefined : this.#doubtAbout(read);
         const row = (doubt ?? problem) === undefined ? read : { doubt, problem, ...read };
         this.#isFirst = false;
         if (held !== undefined) rows.push(held);
@@ -89,8 +87,6 @@ export class CsvBody {
       const advice = `pass --header-line ${line} to skip it`;
       if (isRepeat || (namesKey && !cells.some((cell) => NUMERIC.test(cell))))
         return `the row looks like a header: ${advice}, or --keep-headers if it is data`;
-      if (!isOwn && isAboveNumbers(this.#heading.layout.rows))
-        this.#input.warn('header', `this row is imported, but may be a header; ${advice}`, line);
       return undefined;
     }
     if (isRepeat && filledCells(row) > 1) return `the row repeats the header: ${KEEP}`;
@@ -100,11 +96,7 @@ export class CsvBody {
       throw invalidInput(
         `${this.#input.name}, line ${line}: a second header has other columns: split the file there, or ${KEEP}`,
       );
-    if (namesKey) {
-      const name = quoted(this.#titles[keyIndex] ?? '');
-      this.#input.warn('header', `this row has the key ${name}, so it may be a header`, line);
-    }
-    return undefined;
+    return namesKey ? `the key is the name of its column, as in a header: ${KEEP}` : undefined;
   }
 
   /** The rows below another header would get the wrong names. */
@@ -117,30 +109,29 @@ export class CsvBody {
     return names.has(first) && shared >= 2 && 2 * shared > titles.length;
   }
 
-  #escapeDoubt(row: Row): string | undefined {
-    if (this.#options.escape !== undefined || !seemsEscaped(row, this.#heading.layout.dialect))
-      return undefined;
-    return 'the backslashes may be escapes: pass --escape backslash if they are, or --escape none to keep them';
-  }
-
-  /** Warns of a row that fits another reading of its quotes or backslashes. */
-  #warnOfDialect(row: Row): void {
+  /** Says how else a row's place, backslashes or quotes can be read. */
+  #doubtAbout(row: Row): string | undefined {
     const { line, text, cells = [] } = row;
-    const { dialect, first } = this.#heading.layout;
-    const warn = (topic: string, message: string): void => this.#input.warn(topic, message, line);
-    if (this.#options.quote !== undefined) return;
-    if (dialect.quote === '"' && text.includes("'") && cells.some(isSingleQuoted))
-      warn('single', 'single quotes are kept as text; pass --quote single to remove them');
-    if (!text.includes(dialect.quote)) return;
+    const { hasHeader, layout } = this.#heading;
+    const { dialect, first } = layout;
+    const { keepHeaders, escape, quote } = this.#options;
+    if (this.#isFirst && !hasHeader && keepHeaders !== true && isAboveNumbers(layout.rows))
+      return `the row may be a header: pass --header-line ${line} to skip it, or --keep-headers if it is data`;
+    if (escape === undefined && seemsEscaped(row, dialect))
+      return 'the backslashes may be escapes: pass --escape backslash if they are, or --escape none to keep them';
+    if (quote !== undefined) return undefined;
+    if (!text.includes(dialect.quote))
+      return text.includes("'") && cells.some(isSingleQuoted)
+        ? 'a field is in single quotes: pass --quote single to remove them, or --quote double to keep them'
+        : undefined;
+    const keep = `--quote ${dialect.quote === '"' ? 'double' : 'single'}`;
     if (joinsRows(text, dialect.separator, this.#titles.length))
-      warn(
-        'joined',
-        'a quote joins several lines into one row, although each looks like a whole row; pass --quote none if they are',
-      );
+      return `a quote joins several lines that look like whole rows: pass --quote none if they are, or ${keep}`;
     // Most programs that write TSV never quote, and the others quote the header or only if needed.
-    const isQuoting = this.#heading.hasHeader && first.text.includes('"');
+    const isQuoting = hasHeader && first.text.includes('"');
     if (dialect.separator === '\t' && !isQuoting && /(?:^|\t)"[^"\t\r\n,;]+"(?:\t|$)/.test(text))
-      warn('quotes', 'the quotes around a field are removed; pass --quote none to keep them');
+      return `a field is in quotes: pass --quote none to keep them, or ${keep} to remove them`;
+    return undefined;
   }
 }
 

@@ -22,6 +22,7 @@ const ALTERNATIVE_SHARE = 0.8;
 
 /** What the user has said about a table. The rest is detected. */
 export interface CsvOptions {
+  /** One character. A space after it says that each separator is followed by one. */
   readonly separator?: string | undefined;
   readonly quote?: string | undefined;
   readonly escape?: (typeof ESCAPES)[number] | undefined;
@@ -64,25 +65,30 @@ export async function detectLayout(
 ): Promise<CsvLayout> {
   const head = await input.peek();
   const declared = /^"?sep=([^\r\n])"?[,;\t]*[\r\n]/i.exec(head)?.[1];
-  const given = options.separator ?? declared;
+  const [given = declared, space] = options.separator ?? '';
   const quote = options.quote ?? (/^'[^'\r\n]*'[,;\t|] ?'/.test(head) ? "'" : '"');
   const firstLine = options.headerLine ?? (declared === undefined ? 1 : 2);
   const search = { wanted, firstLine, ...options };
   const hasEscapes = (options.escape ?? 'none') !== 'none';
+  // Only a header shows that spaces belong to the layout.
+  const isBare = options.columns !== undefined && options.headerLine === undefined;
   const layouts: CsvLayout[] = [];
   for (const separator of given === undefined ? SEPARATORS : [given]) {
-    const dialect = { separator, quote, isSpaced: false, hasEscapes };
+    const dialect = { separator, quote, isSpaced: space !== undefined, hasEscapes };
     let layout = await layoutIn(input, dialect, search);
     const later = layout?.first.cells?.slice(1) ?? [];
-    if (later.length > 0 && later.every((cell) => cell.startsWith(' ')))
+    const maySpace = !isBare || options.separator === undefined;
+    if (maySpace && later.length > 0 && later.every((cell) => cell.startsWith(' ')))
       layout = await layoutIn(input, { ...dialect, isSpaced: true }, search);
     if (layout !== undefined) layouts.push(layout);
   }
   const layout = choose(input, layouts, search);
-  // Only a header shows that the spaces belong to the layout.
-  if (layout.dialect.isSpaced && options.columns !== undefined && options.headerLine === undefined)
-    input.warn('spaces', 'the space after each separator is removed; quote a field to keep it');
-  warnOfRowsAbove(input, layout, wanted);
+  const { separator, isSpaced } = layout.dialect;
+  if (isBare && isSpaced && space === undefined)
+    throw invalidInput(
+      `${input.name} has a space after each separator: pass --separator '${separator} ' to remove it, or --separator '${separator}' to keep it`,
+    );
+  checkRowsAbove(input, layout, wanted);
   return layout;
 }
 
@@ -192,12 +198,8 @@ function findHeader(rows: readonly Row[], wanted: readonly string[]): Row | unde
   );
 }
 
-/** Warns if a skipped row has the shape of data. */
-function warnOfRowsAbove(
-  input: Input,
-  { first, rows }: CsvLayout,
-  wanted: readonly string[],
-): void {
+/** @throws KvError if a row above the header has the shape of data */
+function checkRowsAbove(input: Input, { first, rows }: CsvLayout, wanted: readonly string[]): void {
   const above = rows.slice(0, rows.indexOf(first));
   const { cells: titles = [] } = first;
   const ambiguous = above.find(
@@ -207,8 +209,9 @@ function warnOfRowsAbove(
         filledCells(row) >= Math.min(2, filledCells(first))),
   );
   if (ambiguous === undefined) return;
-  const message = `this row may be data, but is skipped because the header is on line ${first.line}; confirm that with --header-line, or name the columns with --columns`;
-  input.warn('above', message, ambiguous.line);
+  throw invalidInput(
+    `${input.name}, line ${ambiguous.line}: this row may be data: pass --header-line ${first.line} to skip it, or name the columns with --columns`,
+  );
 }
 
 /** Returns the most frequent number, or the earliest of several. */

@@ -1,8 +1,8 @@
 import { quoted } from '../../stdx/nearest.js';
 import { converter, DATE, type TypeOptions } from './cell-types.js';
-import { RowError } from './file-errors.js';
+import { Doubt, RowError } from './file-errors.js';
 import { checkedExpiry, parseTime } from './records.js';
-import { amountIn, DAY_MS, TIME_CHARACTERS_MAX, UNIX_TIME_MIN_S, type Warn } from './ttl-text.js';
+import { amountIn, DAY_MS, TIME_CHARACTERS_MAX, UNIX_TIME_MIN_S } from './ttl-text.js';
 
 export interface ExpiryOptions extends Pick<TypeOptions, 'dateOrder'> {
   /** The zone of an expiry that names none, as `Z` or an offset. */
@@ -28,13 +28,13 @@ export const isCompactDate = (text: string): boolean => COMPACT.test(text);
 export function expiryReader(
   { name, sample }: { readonly name: string; readonly sample: readonly string[] },
   { dateOrder, timeZone = /(?:utc|gmt)\W*$/i.test(name) ? 'Z' : undefined }: ExpiryOptions = {},
-): (text: string, warn: Warn) => number {
+): (text: string) => number {
   const dayOf = converter(DATE, { name, sample: sample.map((one) => split(one).day) }, dateOrder);
   // A date with its hour, such as 2030013112, is a likely Unix time too.
   const hasHours =
-    sample.length > 0 &&
+    sample.some((one) => one !== '') &&
     sample.every((one) => /^(?:20\d{8})?$/.test(one) && (one === '' || isCompactDate(`${one}00`)));
-  const dateIn = (text: string, warn: Warn): number => {
+  const dateIn = (text: string): number => {
     const { day, clock, zone } = split(text);
     const isDay = DATE.styles.some((order) => DATE.read(day, order) !== undefined);
     const time = `${isDay ? dayOf(day) : day} ${clock ?? '00:00'}`;
@@ -42,19 +42,14 @@ export function expiryReader(
     const subject = `the expiry ${quoted(text)}`;
     if (timeMs === undefined)
       throw new RowError(`${subject} is not a Unix time or a time such as 2030-01-31T12:00:00Z`);
-    if (zone === '' && timeZone === undefined) {
-      if (!isCompactDate(text))
-        throw new RowError(`${subject} has no time zone: give one with --time-zone, such as UTC`);
-      warn('zone', `${subject} is read as ${time} UTC; for another zone, pass --time-zone`);
-    }
-    if (clock === undefined)
-      warn('day', `${subject} has no time of day, so the key expires when that day begins`);
+    if (zone === '' && timeZone === undefined)
+      throw new Doubt(`${subject} has no time zone: give one with --time-zone, such as UTC`);
     return timeMs;
   };
-  return (text, warn) => {
+  return (text) => {
     const amount = isCompactDate(text) ? undefined : amountIn(text);
     const timeMs = checkedExpiry(
-      amount === undefined ? (parseTime(text) ?? dateIn(text, warn)) : unixTime(amount, text),
+      amount === undefined ? (parseTime(text) ?? dateIn(text)) : unixTime(amount, text),
       text,
     );
     if (
@@ -63,14 +58,8 @@ export function expiryReader(
         timeMs < 1000 * UNIX_TIME_MIN_S ||
         (timeMs > UNIX_TIME_MAX_MS && !isLastDay(timeMs)))
     )
-      warn(
-        'unix',
-        `the expiry ${quoted(text)} is read as a Unix time, ${new Date(timeMs).toISOString()}; if it is none, write it in ISO 8601`,
-      );
-    else if (timeMs < DAY_MS)
-      warn(
-        'epoch',
-        `the expiry ${quoted(text)} has passed; if it stands for no expiry, leave it empty`,
+      throw new RowError(
+        `the expiry ${quoted(text)} is no likely Unix time (${new Date(timeMs).toISOString()}): write it in ISO 8601`,
       );
     return timeMs;
   };

@@ -6,7 +6,15 @@ import { guardFormula } from './formula-guard.js';
 import { jsonLine, recordItem, type KeyRecord } from './records.js';
 import { FILE_FORMATS, type FileFormat } from './table.js';
 
-const COLUMNS = ['key', 'value', 'encoding', 'valueEncoding', 'expiresAt', 'siblings'] as const;
+const COLUMNS = [
+  'key',
+  'value',
+  'encoding',
+  'valueEncoding',
+  'expiresAt',
+  'siblings',
+  'namespace',
+] as const;
 /** CSV has no escapes, and spreadsheets and terminals do not keep these characters as they are. */
 const CONTROLS = /[^\P{Cc}\t\n]/u;
 
@@ -27,8 +35,13 @@ export function formatOfName(path: string): FileFormat {
   throw badUsage(message);
 }
 
-export function exportWriter(format: FileFormat, hasHeader = true): ExportWriter {
-  const lines = (records: readonly KeyRecord[]): readonly string[] => records.map(lineOf);
+export function exportWriter(
+  format: FileFormat,
+  namespace: string,
+  hasHeader = true,
+): ExportWriter {
+  const lines = (records: readonly KeyRecord[]): readonly string[] =>
+    records.map((one) => lineOf(one, namespace));
   if (format === 'jsonl') return { start: '', records: (all) => lines(all).join(''), end: '' };
   if (format === 'json')
     return {
@@ -43,13 +56,17 @@ export function exportWriter(format: FileFormat, hasHeader = true): ExportWriter
   return {
     start: hasHeader ? `${COLUMNS.join(delimiter)}\n` : '',
     // A spreadsheet may split at any of these, and what follows could be a formula.
-    records: (all) => stringify(all.map(cellsOf), { delimiter, quoted_match: /[,;\t]/ }),
+    records: (all) =>
+      stringify(
+        all.map((one) => cellsOf(one, namespace)),
+        { delimiter, quoted_match: /[,;\t]/ },
+      ),
     end: '',
   };
 }
 
-function lineOf(record: KeyRecord): string {
-  const item = recordItem(record);
+function lineOf(record: KeyRecord, namespace: string): string {
+  const item = Object.assign(recordItem(record), { namespace });
   if (item.valueEncoding !== 'base64') return jsonLine(item);
   // Base64 needs no escapes, and searching it for them would take longer than encoding it.
   const line = jsonLine({ ...item, value: '' });
@@ -57,9 +74,9 @@ function lineOf(record: KeyRecord): string {
   return `${line.slice(0, at)}${item.value ?? ''}${line.slice(at)}`;
 }
 
-function cellsOf(record: KeyRecord): readonly string[] {
+function cellsOf(record: KeyRecord, namespace: string): readonly string[] {
   const item = recordItem(record, CONTROLS);
-  const cells = { ...item, siblings: item.siblings && JSON.stringify(item.siblings) };
+  const cells = { namespace, ...item, siblings: item.siblings && JSON.stringify(item.siblings) };
   return COLUMNS.map((name) => guardFormula(cells[name] ?? ''));
 }
 

@@ -2,6 +2,7 @@ import { Flags, type Interfaces } from '@oclif/core';
 import { badUsage } from '../../core/errors.js';
 import { KEY_ENCODINGS } from '../../host/key-encoding.js';
 import { quoted } from '../../stdx/nearest.js';
+import { ignoreFieldsFlag } from '../keys/record-flags.js';
 import { ESCAPES } from './csv-layout.js';
 import type { SourceOptions } from './import-source.js';
 import { parseTime } from './records.js';
@@ -55,6 +56,15 @@ export const SOURCE_FLAGS = {
     helpValue: 'COLUMN',
     summary: 'column or JSON path that holds when each row expires, as a Unix time or a date',
   }),
+  'no-expiry-column': Flags.boolean({
+    summary: 'a column such as ttl or expires_at is only data',
+    exclusive: ['ttl-column', 'expiry-column'],
+  }),
+  'zero-means': Flags.option({
+    summary: 'what 0, or the start of 1970, means as a TTL or an expiry',
+    options: ['never', 'expired'] as const,
+  })(),
+  'ignore-fields': ignoreFieldsFlag(),
   'time-zone': Flags.string({
     helpValue: 'UTC|+HH:MM',
     summary: 'zone of the times in --expiry-column that name none',
@@ -71,7 +81,7 @@ export const SOURCE_FLAGS = {
   rows: Flags.string({
     helpValue: 'PATH',
     summary:
-      'array inside a JSON object that holds the rows, such as data.items [default: detected]',
+      'array inside a JSON object that holds the rows, such as data.items, or . for none [default: detected]',
   }),
   format: Flags.option({
     summary: 'format of the input [default: detected]',
@@ -85,10 +95,10 @@ export const SOURCE_FLAGS = {
   separator: Flags.string({
     helpGroup: CSV,
     helpValue: 'CHAR',
-    summary: 'field separator: one character, or tab [default: detected]',
+    summary: 'field separator: one character, which a space may follow, or tab [default: detected]',
     parse: async (text) => {
       if (text === 'tab' || text === '\\t') return '\t';
-      if (/^[^"'\r\n\w]$/u.test(text)) return text;
+      if (/^[^"'\r\n\w] ?$/u.test(text)) return text;
       throw badUsage(
         `--separator: ${quoted(text)} is not usable: give one character such as ';', or tab`,
       );
@@ -144,6 +154,11 @@ export function sourceOptions(
     throw badUsage('--date-order needs --date or --expiry-column');
   if (flags.decimal !== undefined && (flags.number ?? flags['ttl-column']) === undefined)
     throw badUsage('--decimal needs --number or --ttl-column');
+  if (
+    flags['zero-means'] !== undefined &&
+    (flags['ttl-column'] ?? flags['expiry-column']) === undefined
+  )
+    throw badUsage('--zero-means needs --ttl-column or --expiry-column');
   return {
     key: flags.key,
     value: flags.value,
@@ -167,5 +182,8 @@ export function sourceOptions(
     ttlUnit: flags['ttl-unit'],
     expiryColumn: flags['expiry-column'],
     timeZone: flags['time-zone'],
+    zeroMeans: flags['zero-means'],
+    noExpiryColumn: flags['no-expiry-column'],
+    ignoredFields: flags['ignore-fields'],
   };
 }

@@ -1,4 +1,5 @@
 import { badUsage, KvError } from '../../core/errors.js';
+import { quoted } from '../../stdx/nearest.js';
 import { invalidInput } from './file-errors.js';
 import { checkRows, openSource, type ImportSource, type SourceOptions } from './import-source.js';
 import type { FileProfile, Input } from './input.js';
@@ -67,6 +68,13 @@ export class ImportParts {
       await this.#add(paths[0]!, false);
     const first = this.parts[0]?.source;
     if (first === undefined) throw invalidInput(`all ${paths.length} files are empty`);
+    const column = this.options.ttlColumn ?? this.options.expiryColumn;
+    if (column !== undefined && this.#checkedRows > 0 && first.input.sample.hasColumn !== true)
+      throw badUsage(
+        first.input.profile === undefined
+          ? `the first rows have no field ${quoted(column)}: check its name, or import a file instead of a pipe`
+          : `no row has the field ${quoted(column)}: check its name, or leave out its flag`,
+      );
     if (leftBehind !== undefined)
       first.input.warn(
         'left',
@@ -122,7 +130,8 @@ export class ImportParts {
   async #reopen(name: string, profile: FileProfile | undefined): Promise<ImportSource> {
     const input = await this.#open(name, profile);
     this.#inputs.add(input);
-    return await openSource(input, this.options);
+    // The first pass has searched every row for such a column.
+    return await openSource(input, { ...this.options, noExpiryColumn: true });
   }
 
   #release(input: Input): void {

@@ -20,7 +20,7 @@ import { restoredBytes } from './raw-bytes.js';
 import type { KeyRecord, RecordValue } from './records.js';
 import type { RejectedOptions } from './rejected-file.js';
 import { fingerprintOf, SeenKeys } from './seen-keys.js';
-import { storeRecord } from './store-record.js';
+import { storeRecord, type RecordTarget } from './store-record.js';
 
 /** As many as `putMany` keeps in flight. */
 const AT_ONCE = 2048;
@@ -135,11 +135,15 @@ export async function runImport(
   const [described, { namespaces }] = await Promise.all([client.describe(), client.namespaces()]);
   const { clusterId, valueBytesMax } = described;
   const nowMs = clusterClock(described, options.nowMs);
-  const { id, mode } = namespaceNamed(namespaces, options.namespace);
+  const { id, mode, defaultTtlMs } = namespaceNamed(namespaces, options.namespace);
   // A device such as /dev/null has no directory worth writing to.
   const isDevice = earlier?.isFile() === false;
   const beside = isDevice ? name : rejectedPath;
-  const flags = JSON.stringify([source.options, profile?.encoding, options.ttlMs]);
+  const flags = JSON.stringify([
+    { ...source.options, impliedNamespace: undefined },
+    profile?.encoding,
+    options.ttlMs,
+  ]);
   const hashes = parts.map((one) => one.profile?.sha256);
   const file =
     parts.length === 1 ? hashes.join() : createHash('sha256').update(hashes.join()).digest('hex');
@@ -157,7 +161,13 @@ export async function runImport(
     warn,
   });
   try {
-    const target = { client, journal, valueBytesMax, hasSiblings: mode === 'siblings' };
+    const target = {
+      client,
+      journal,
+      valueBytesMax,
+      defaultTtlMs,
+      hasSiblings: mode === 'siblings',
+    };
     const report = await new ImportRun(source, target, { ...options, nowMs }).run();
     const rejectedFiles = journal.rejectedPaths;
     if (report.rejected > 0) return { ...report, rejectedFile: rejectedFiles[0], rejectedFiles };
@@ -194,6 +204,7 @@ interface Target {
   readonly client: KvClient;
   readonly journal: ImportJournal;
   readonly valueBytesMax: number;
+  readonly defaultTtlMs: number | undefined;
   readonly hasSiblings: boolean;
 }
 
@@ -270,16 +281,18 @@ class ImportRun {
   }
 
   async #write(record: KeyRecord, repeats: boolean, signal: AbortSignal): Promise<RecordOutcome> {
-    const { client, hasSiblings } = this.#target;
-    const { namespace, level, ttlMs, nowMs } = this.#options;
+    const { client, hasSiblings, defaultTtlMs } = this.#target;
+    const lasting = record.isLasting === true && defaultTtlMs !== undefined ? 'never' : undefined;
+    const { namespace, level, ttlMs = lasting, nowMs } = this.#options;
     const { values } = record;
     const outcome = outcomeOf(record, repeats, nowMs());
-    if (outcome === 'expired' && record.isChange !== true) return outcome;
+    // An expired row ends its key, as it would if the import had run before its time.
+    const wanted = outcome === 'expired' ? { key: record.key, values: [] } : record;
     const { halted } = this.#pipeline;
-    const target = { client, hasSiblings, namespace, level, ttlMs, signal, halted };
+    const target: RecordTarget = { client, hasSiblings, namespace, level, ttlMs, signal, halted };
     let stored = 0;
     try {
-      await storeRecord(record, target, () => (stored += 1));
+      await storeRecord(wanted, target, () => (stored += 1));
     } catch (error) {
       const isRefused = error instanceof KvError && error.outcome === 'not_applied';
       if (!isRefused || values.length > 1) this.#touched += 1;

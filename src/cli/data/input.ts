@@ -25,7 +25,7 @@ interface InputOptions {
   readonly profile?: FileProfile | undefined;
   /** Receives the warnings by topic. The files of one import share it. */
   readonly warnings?: Map<string, string>;
-  /** Receives how the first lifetime is read. The files of one import share it. */
+  /** The files of one import share it. */
   readonly sample?: Input['sample'];
 }
 
@@ -38,7 +38,8 @@ export function isChanges(text: string): boolean {
 export class Input {
   readonly name: string;
   readonly profile: FileProfile | undefined;
-  readonly sample: { text?: string | undefined };
+  /** How the first lifetime is read, and whether any row has the column that a flag names for it. */
+  readonly sample: { text?: string | undefined; hasColumn?: boolean };
   readonly #stream: Readable;
   readonly #transcoder: Transcoder;
   readonly #text: AsyncGenerator<string>;

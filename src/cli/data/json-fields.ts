@@ -6,17 +6,16 @@ import { FIELDS_MAX, TOO_MANY_FIELDS, type Fields } from './rows.js';
 /** The fields of a JSON object, or the elements of an array. Numbers keep their spelling. */
 export class JsonFields implements Fields {
   readonly #text: string;
-  readonly #warn: ((message: string) => void) | undefined;
-  #repeated: Set<string> | undefined;
+  readonly #isStrict: boolean;
   readonly #sources = new Map<string, string>();
 
   /**
-   * The last of two fields with one name counts. Reading it calls `warn`.
+   * The last of two fields with one name counts, unless `isStrict` refuses them.
    * @throws RowError unless the text is valid JSON that opens with `bracket`
    */
-  constructor(text: string, warn?: (message: string) => void, bracket: '{' | '[' = '{') {
+  constructor(text: string, isStrict = false, bracket: '{' | '[' = '{') {
     this.#text = text;
-    this.#warn = warn;
+    this.#isStrict = isStrict;
     const start = skipSpace(text, 0);
     if (text[start] !== bracket) {
       requireEnd(text, valueEnd(text, start));
@@ -25,7 +24,8 @@ export class JsonFields implements Fields {
     const sources = this.#sources;
     const end = eachEntry(text, start, (name, from) => {
       const to = valueEnd(text, from);
-      if (sources.has(name)) (this.#repeated ??= new Set()).add(name);
+      if (isStrict && sources.has(name))
+        throw new RowError(`the field ${quoted(name)} appears twice: remove one`);
       sources.set(name, text.slice(from, to));
       if (sources.size > FIELDS_MAX) throw new RowError(TOO_MANY_FIELDS);
       return to;
@@ -55,7 +55,7 @@ export class JsonFields implements Fields {
     const source = this.#source(name);
     const [bracket] = source;
     return bracket === '{' || bracket === '['
-      ? new JsonFields(source, this.#warn, bracket)
+      ? new JsonFields(source, this.#isStrict, bracket)
       : undefined;
   }
 
@@ -65,8 +65,6 @@ export class JsonFields implements Fields {
   }
 
   #source(name: string): string {
-    if (this.#repeated?.has(name) === true)
-      this.#warn?.(`the field ${quoted(name)} appears twice; the last one is used`);
     return this.#sources.get(name) ?? 'null';
   }
 }

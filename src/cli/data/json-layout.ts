@@ -9,7 +9,7 @@ import {
   unlessInvalid,
   type Path,
 } from './columns.js';
-import { invalidInput } from './file-errors.js';
+import { invalidInput, RowError } from './file-errors.js';
 import type { Input } from './input.js';
 import { JsonFields } from './json-fields.js';
 import { JsonSplitter, type Wrapper } from './json-splitter.js';
@@ -50,7 +50,7 @@ export function jsonFormatOf(head: string): 'json' | 'jsonl' | undefined {
 /** What is known about the rows of JSON input. */
 export interface RowSearch {
   readonly format: 'json' | 'jsonl';
-  /** The path of the array of rows, if the user gave it. */
+  /** The path of the array of rows, if the user gave it. `.` is the top level. */
   readonly rows?: string | undefined;
   /** The rows are the members of an object, at the top level or at `rows`. */
   readonly entries?: boolean | undefined;
@@ -58,6 +58,8 @@ export interface RowSearch {
   readonly keys: readonly string[] | undefined;
   /** The writer may wait for a response, so only the first object is read ahead. */
   readonly isBatch?: boolean;
+  /** The fields that a batch may have beside its array. */
+  readonly ignoredFields?: readonly string[] | undefined;
 }
 
 /** An array inside an object. */
@@ -71,29 +73,34 @@ interface Candidate {
 /** Returns the object around the rows, unless they stand at the top level. @throws KvError */
 export async function findWrapper(input: Input, search: RowSearch): Promise<Wrapper | undefined> {
   const head = await input.peek((text) => !mayBecomeEnvelope(text));
-  if (REJECTED.test(head)) return undefined;
+  if (REJECTED.test(head) || search.rows === '.') return undefined;
   if (search.rows !== undefined) return wrapperAt(parsePath(search.rows));
   if (search.entries === true || !significant(head).startsWith('{')) return undefined;
   if (ENVELOPE.test(head)) return wrapperAt(ENVELOPE_PATH);
   const path = await detectPath(input, search);
   if (path === undefined) return undefined;
-  const warn = (problem: string, line?: number): void =>
-    input.warn(
-      'rows',
-      `the rows are read from the array ${quoted(formatPath(path))}${problem}`,
-      line,
-    );
-  if (search.isBatch === true && !wrapperAt(path).isEnvelope)
-    warn(', and the fields beside it are ignored');
-  const confirm = 'pass --rows to name the right one';
+  const array = `the array ${quoted(formatPath(path))}`;
+  const doubt = (problem: string): never => {
+    throw new RowError(`${array} seems to hold the rows, but ${problem}: name them with --rows`);
+  };
+  if (search.isBatch === true)
+    return {
+      onField: (name) => {
+        if (name !== path[0] && search.ignoredFields?.includes(name) !== true)
+          throw new RowError(
+            `the field ${quoted(name)} beside ${array} is unknown: remove it, or name it with --ignore-fields`,
+          );
+      },
+      ...wrapperAt(path),
+    };
   return {
-    onField: (name, line) => {
+    onField: (name) => {
       if (name === 'more' && formatPath(path) === 'kvs')
         input.warn('more', 'etcd has more keys than this export: repeat it without --limit');
       if (search.keys?.includes(name) === true)
-        warn(`, although the object around it has ${quoted(name)} too; ${confirm}`, line);
+        doubt(`the object around it has ${quoted(name)} too`);
     },
-    onOtherRows: (line) => warn(`, and another array of objects is skipped; ${confirm}`, line),
+    onOtherRows: () => doubt('there is another array of objects'),
     ...wrapperAt(path),
   };
 }
@@ -128,9 +135,8 @@ async function detectPath(input: Input, search: RowSearch): Promise<Path | undef
   const isAlone = rows.length <= 1 && !isBatch;
   if (fits(objects) || (hasRoot && rows.length > 0 && objects.length === 0)) {
     if (isAlone && path !== undefined)
-      input.warn(
-        'rows',
-        `the whole object is one row; pass --rows ${quoted(formatPath(path))} to import the elements of that array`,
+      throw invalidInput(
+        `${input.name} has the key in two places: pass --rows ${quoted(formatPath(path))} for the elements of that array, or --rows . for the whole object`,
       );
     return undefined;
   }

@@ -37,10 +37,10 @@ export interface Wrapper {
   readonly path: readonly string[];
   /** It is the output of a kv command, which may have no rows, or an error. */
   readonly isEnvelope?: boolean;
-  /** Called for each of its own fields. */
-  readonly onField?: (name: string, line: number) => void;
+  /** Called for each of its own fields. A RowError stops the splitter. */
+  readonly onField?: (name: string) => void;
   /** Called for each other array of objects. */
-  readonly onOtherRows?: (line: number) => void;
+  readonly onOtherRows?: () => void;
 }
 
 /**
@@ -292,9 +292,9 @@ export class JsonSplitter implements Splitter {
     if (code === COLON && this.#depth === 1) {
       if (isEnvelope && search.name === 'error')
         throw new RowError('the command that wrote this input failed');
-      onField?.(search.name, this.pending.line);
+      onField?.(search.name);
     }
-    if (code === OPEN_OBJECT && this.#last === OPEN_ARRAY) onOtherRows?.(this.pending.line);
+    if (code === OPEN_OBJECT && this.#last === OPEN_ARRAY) onOtherRows?.();
     const isOnPath =
       this.#last === COLON &&
       this.#depth === search.matched + 1 &&

@@ -22,11 +22,6 @@ export async function openJson(input: Input, search: RowSearch): Promise<Table> 
   }
 }
 
-/** Parses a row that is an object. @throws RowError */
-export function jsonFields(input: Input, { text, line }: Row): Fields {
-  return new JsonFields(text, (message) => input.warn('twice', message, line));
-}
-
 async function openRows(input: Input, search: RowSearch): Promise<Table> {
   const { entries = false } = search;
   const wrapper = await findWrapper(input, search);
@@ -34,7 +29,7 @@ async function openRows(input: Input, search: RowSearch): Promise<Table> {
   const first = await readSample(
     splitRows(input, new JsonSplitter(entries ? 'entries' : format, wrapper)),
   );
-  const fieldsOf = (row: Row): Fields => jsonFields(input, entries ? asRecord(row) : row);
+  const fieldsOf = (row: Row): Fields => new JsonFields(entries ? asRecord(row) : row.text, true);
   const sample: Fields[] = [];
   let problem: KvError | undefined;
   for (const row of first.sample) {
@@ -65,7 +60,7 @@ async function openRows(input: Input, search: RowSearch): Promise<Table> {
 }
 
 /** Turns the member `"a": 1` into a record. @throws RowError */
-function asRecord({ line, text }: Row): Row {
+function asRecord({ text }: Row): string {
   const object = `{${text}}`;
   let record = '';
   eachEntry(object, 0, (name, start) => {
@@ -73,7 +68,7 @@ function asRecord({ line, text }: Row): Row {
     record = `{"key":${JSON.stringify(name)},"value":${object.slice(start, end)}}`;
     return end;
   });
-  return { line, text: record };
+  return record;
 }
 
 /** Leaves a large row as it is, because the replacement needs memory for every line. */

@@ -9,7 +9,6 @@ import {
   parsePath,
   requirePath,
   unlessInvalid,
-  type Columns,
   type Path,
 } from './columns.js';
 import { expiryReader, isCompactDate, type ExpiryOptions } from './expiry-text.js';
@@ -20,6 +19,7 @@ import type { Fields } from './rows.js';
 import type { Table } from './table.js';
 import {
   amountIn,
+  DAY_MS,
   durationIn,
   PLAIN_NUMBER,
   ttlOfAmount,
@@ -27,7 +27,6 @@ import {
   unitSpelt,
   UNIX_TIME_MIN_S,
   type TtlUnit,
-  type Warn,
 } from './ttl-text.js';
 
 /** The column that says when each row expires, and how it is written. */
@@ -36,20 +35,25 @@ export interface LifetimeOptions extends ExpiryOptions, Pick<TypeOptions, 'decim
   readonly expiryColumn?: string | undefined;
   /** The unit of a TTL that is a plain number. */
   readonly ttlUnit?: TtlUnit | undefined;
+  /** What a TTL of 0 or an expiry at the start of 1970 stands for. */
+  readonly zeroMeans?: 'never' | 'expired' | undefined;
+  /** No column is an expiry, whatever its name. */
+  readonly noExpiryColumn?: boolean | undefined;
 }
 
 /** Undefined stands for a row without an expiry of its own. */
-export type Lifetime = Omit<RecordValue, 'value'> | undefined;
+export type Lifetime = Omit<RecordValue, 'value'> | 'never' | undefined;
 
-/** How SQL databases and Go write that a row does not expire. */
-const NEVER = /^(?:null|\\N|none|never|infinity|000[01]-0[01]-0[01].*|)$/i;
+/** How SQL databases and Go write a missing value. */
+const UNSET = /^(?:null|\\N|none|000[01]-0[01]-0[01].*|)$/i;
+const NEVER = /^(?:never|infinity)$/i;
 /** Patterns for a name in lower case and without punctuation. */
 const TTL_NAME =
-  /^p?ttl|ttls?$|(?:ttl|expir[a-z]+|retention|lifetime|valid(?:ity|for)?)(?:in)?(?:mins?|minutes|hours|hrs|days|weeks|months|years)$|(?:ttl|retention|lifetime)(?:in)?(?:ms|millis\w*|secs?|seconds)$|(?:time|s)tolive|^maxage|expires?(?:in|after)/;
+  /^p?ttl|ttls?$|(?:ttl|expir[a-z]+|retention|lifetime|valid(?:ity|for)?)(?:in)?(?:mins?|minutes|hours|hrs|days|weeks|months|years)$|(?:ttl|retention|lifetime)(?:in)?(?:ms|millis\w*|secs?|seconds)$|(?:time|s)tolive|^maxage|^retention$|^lifetime$|expires?(?:in|after)/;
 const EXPIRY_NAME =
-  /expir(?:es?|y|ation)(?:at|on|date|time(?:stamp)?|ts)*(?:ms|millis|s|secs?|seconds|utc|epoch|unix)?$|^exp$|^valid(?:until|to|thru)$/;
-/** How far the search for an unused column goes: its depth, rows, and cached names. */
-const SEARCH = { depth: 3, rows: 20, names: 1024 };
+  /expir(?:es?|y|ation)(?:at|on|date|time(?:stamp)?|ts)*(?:ms|millis|s|secs?|seconds|utc|epoch|unix)?$|^exp$|expired(?:at|on)$|^notafter$|valid(?:until|till|to|thru)$/;
+/** How far the search for an unused column goes: its depth, and cached names. */
+const SEARCH = { depth: 3, names: 1024 };
 
 /** The only names that give a number its unit. `ttl_min` may be a minimum, and `ttl_us` a region. */
 const TTL_WITH_UNIT =
@@ -67,7 +71,7 @@ export function lifetimeReader(
   source: Table,
   options: LifetimeOptions,
 ): LifetimeReader | undefined {
-  const { ttlColumn, expiryColumn } = options;
+  const { ttlColumn, expiryColumn, zeroMeans } = options;
   const table = { columns: source.layout.columns, sample: source.sample };
   const column = ttlColumn ?? expiryColumn;
   if (column === undefined) return undefined;
@@ -77,7 +81,7 @@ export function lifetimeReader(
     (table.sample.length > 0 || table.columns.length === 0) &&
     findPath(column, table) === undefined &&
     nearest(column, table.columns) === undefined;
-  if (mayComeLater) input.warn(flag, `${flag}: the first rows have no field ${quoted(column)}`);
+  if (!mayComeLater) input.sample.hasColumn = true;
   const path = mayComeLater ? parsePath(column) : requirePath(flag, column, table);
   const sample =
     source.firstCells?.(path[0]!) ??
@@ -87,19 +91,23 @@ export function lifetimeReader(
   const dumpedTtl = path.at(-1) === 'expireat' ? path.with(-1, 'ttl') : undefined;
   const read = (row: Fields, line: number): Lifetime => {
     const text = scalarAt(row, path);
+    if (text !== '') input.sample.hasColumn = true;
     // redis-dump-load gives a permanent key the time of the dump as its expiry.
-    if (NEVER.test(text) || (dumpedTtl && scalarAt(row, dumpedTtl) === '-0.001')) return undefined;
-    const warn: Warn = (topic, message) => input.warn(topic, message, line);
+    if (NEVER.test(text) || (dumpedTtl && scalarAt(row, dumpedTtl) === '-0.001')) return 'never';
+    if (UNSET.test(text)) return undefined;
     const amount = ttlColumn === undefined ? amountIn(text) : ttl.amountOf(text, row);
     // Redis writes -1 for no expiry, and some tools divide that by 1,000.
-    if (amount === -1 || amount === -0.001) return undefined;
-    if (amount === 0) {
-      warn('zero', `0 in ${quoted(column)} is taken to mean that the row has no expiry`);
-      return undefined;
+    if (amount === -1 || amount === -0.001) return 'never';
+    if (amount !== 0) {
+      if (ttlColumn !== undefined)
+        return livingFor(ttl.read(text, row, (message) => input.warn('unit', message, line)));
+      const expiresAtMs = expiryIn(text);
+      if (expiresAtMs >= DAY_MS) return { expiresAtMs };
     }
-    return ttlColumn === undefined
-      ? { expiresAtMs: expiryIn(text, warn) }
-      : livingFor(ttl.read(text, row, warn));
+    if (zeroMeans !== undefined) return zeroMeans === 'never' ? zeroMeans : livingFor(0);
+    throw new Doubt(
+      `${quoted(text)} in ${quoted(column)} has two meanings: pass --zero-means never or expired`,
+    );
   };
   return { path, read, cell: (row) => scalarAt(row, path) };
 }
@@ -131,17 +139,17 @@ function ttlReader(
   const advice = separator && 'pass --decimal point or comma';
   const amountOf = (text: string, row: Fields): number | undefined =>
     amountIn(text, markOf(row), advice);
-  const read = (text: string, row: Fields, warn: Warn): number => {
+  const read = (text: string, row: Fields, warn: (message: string) => void): number => {
     const mark = markOf(row);
     const amount = amountIn(text, mark, advice);
     if (advice && mark === undefined && /^[1-9]\d{0,2}\.\d{3}(?![\d.])/.test(text))
       throw new Doubt(`the point in the TTL ${quoted(text)} may group thousands: ${advice}`);
-    if (amount === undefined) return durationIn(text, warn, mark);
+    if (amount === undefined) return durationIn(text, mark);
     const own = unitField(row, path);
     if (given !== undefined) {
       const other = own?.unit ?? named ?? given;
       if (other !== given)
-        warn('unit', `--ttl-unit applies to ${column}, although the file says ${unitName(other)}`);
+        warn(`--ttl-unit applies to ${column}, although the file says ${unitName(other)}`);
       return ttlOfAmount(amount, given, true);
     }
     if (own?.isOwn === true && own.unit !== undefined) return ttlOfAmount(amount, own.unit, true);
@@ -184,50 +192,41 @@ function scalarAt(row: Fields, path: Path): string {
   return fields?.text(name)?.trim() ?? '';
 }
 
-/** Warns of the first column that probably holds an expiry, although no flag names it. */
-export class UnusedLifetimes {
-  readonly #input: Input;
-  /** The paths of the key and the value, and the names that have been checked. */
-  readonly #checked: Set<string>;
+/** Returns the flag that would apply a field, if its name is that of a TTL or an expiry. */
+export function lifetimeFlag(fields: Fields, path: Path): string | undefined {
+  const plain = plainName(path.at(-1) ?? '');
+  if (!TTL_NAME.test(plain) && !EXPIRY_NAME.test(plain)) return undefined;
+  const text = scalarAt(fields, path.slice(-1));
+  const number = PLAIN_NUMBER.test(text) && !isCompactDate(text) ? Number(text) : 0;
+  const isTtl = number > 0 ? number < UNIX_TIME_MIN_S : TTL_NAME.test(plain);
+  return `${isTtl ? '--ttl-column' : '--expiry-column'} ${shellQuote(formatPath(path))}`;
+}
 
-  constructor(input: Input, used: readonly Path[]) {
-    this.#input = input;
-    this.#checked = new Set(used.map(formatPath));
-  }
-
-  /** Looks at the columns and inside the first rows, so that the warning precedes the first write. */
-  checkTable({ columns, sample }: Columns): void {
-    const visit = (fields: Fields, path: Path): void => {
-      for (const name of fields.names.slice(0, SEARCH.names)) {
-        this.#check([...path, name], () => scalarAt(fields, [name]));
-        const inside = path.length + 1 < SEARCH.depth ? fields.inside(name) : undefined;
-        if (inside !== undefined) visit(inside, [...path, name]);
+/**
+ * Returns the function that throws a Doubt if a row has a field that may be its expiry. `used` are
+ * the paths of the key and the value.
+ */
+export function unusedLifetimeCheck(used: readonly Path[]): (row: Fields) => void {
+  const usedPaths = new Set(used.map(formatPath));
+  const harmless = new Set<string>();
+  const visit = (fields: Fields, outer: Path): void => {
+    const { names } = fields;
+    // The elements of an array expire on their own, if at all.
+    if (outer.length > 0 && names[0] === '0') return;
+    for (const name of names) {
+      if (!harmless.has(name)) {
+        const path = [...outer, name];
+        const flag = lifetimeFlag(fields, path);
+        if (flag === undefined && harmless.size < SEARCH.names) harmless.add(name);
+        if (flag !== undefined && !usedPaths.has(formatPath(path)))
+          throw new Doubt(
+            `${quoted(formatPath(path))} looks like an expiry: pass ${flag} to apply it, or --no-expiry-column if it is only data`,
+          );
       }
-    };
-    for (const fields of sample.slice(0, SEARCH.rows)) unlessInvalid(() => visit(fields, []));
-    for (const name of columns) this.#check([name], () => '');
-  }
-
-  /** A JSON row may have a field that the first rows lack. */
-  checkRow(fields: Fields, line: number): void {
-    for (const name of fields.names)
-      if (!this.#checked.has(name)) this.#check([name], () => scalarAt(fields, [name]), line);
-  }
-
-  #check(path: Path, example: () => string, line?: number): void {
-    const column = formatPath(path);
-    if (this.#checked.has(column)) return;
-    if (this.#checked.size < SEARCH.names) this.#checked.add(column);
-    const plain = plainName(path.at(-1) ?? '');
-    if (!TTL_NAME.test(plain) && !EXPIRY_NAME.test(plain)) return;
-    const number =
-      PLAIN_NUMBER.test(example()) && !isCompactDate(example()) ? Number(example()) : 0;
-    const isTtl = number > 0 ? number < UNIX_TIME_MIN_S : TTL_NAME.test(plain);
-    const flag = `${isTtl ? '--ttl-column' : '--expiry-column'} ${shellQuote(column)}`;
-    this.#input.warn(
-      'unused expiry',
-      `${quoted(column)} looks like an expiry, but the keys are stored without it: to apply it, pass ${flag}`,
-      line,
-    );
-  }
+      const inside =
+        outer.length + 1 < SEARCH.depth ? unlessInvalid(() => fields.inside(name)) : undefined;
+      if (inside !== undefined) visit(inside, [...outer, name]);
+    }
+  };
+  return (row) => visit(row, []);
 }

@@ -21,8 +21,8 @@ export interface RecordValue {
 export interface KeyRecord {
   readonly key: Uint8Array;
   readonly values: readonly RecordValue[];
-  /** It comes from a change feed, so it replaces the key's values even if its own have expired. */
-  readonly isChange?: true | undefined;
+  /** Values without an expiry are meant to have none, so a default TTL does not apply. */
+  readonly isLasting?: boolean;
 }
 
 /** The fields of a record that decide what is stored. */
@@ -34,6 +34,7 @@ export const STORED_FIELDS: ReadonlySet<string> = new Set([
   'expiresAt',
   'ttl',
   'siblings',
+  'namespace',
 ]);
 
 /** Adds the fields that other commands print only for information. */
@@ -50,6 +51,10 @@ export const RECORD_FIELDS: ReadonlySet<string> = new Set([
   'trace',
   'acks',
   'warnings',
+  'ageMs',
+  'overwrittenBy',
+  'repeated',
+  'idExpiresAt',
 ]);
 
 const TIME =
@@ -97,17 +102,16 @@ export function recordKey(fields: Fields, encoding?: string): Uint8Array {
   return checkedKey(decodeBytes('key', text, fields.text('encoding') || encoding));
 }
 
-/** Reads a record's value, or its siblings if it has several. `check` sees each first. @throws RowError */
+/** Reads a record's value, or its siblings if it has several. `check` sees each sibling. @throws RowError */
 export function recordValues(
   fields: Fields,
   check: (fields: Fields) => void,
   encoding?: string,
 ): readonly RecordValue[] {
-  check(fields);
   const text = fields.text('siblings');
   if (!text) return [recordValue(fields, encoding)];
   if (!text.trimStart().startsWith('[')) throw new RowError('"siblings" is not an array');
-  const siblings = new JsonFields(text, undefined, '[');
+  const siblings = new JsonFields(text, true, '[');
   const { names } = siblings;
   // `get` repeats a single value under `siblings`. An edit to `value` must count.
   if (names.length <= 1) return [recordValue(fields, encoding)];
@@ -126,8 +130,17 @@ export function recordValues(
   });
 }
 
+/** kv names both encodings in each record that it prints, and such a record has all its expiries. */
+export function isPrinted(fields: Fields): boolean {
+  return Boolean(
+    fields.text('encoding') && (fields.text('valueEncoding') || fields.text('siblings')),
+  );
+}
+
 /** Reads a record's value and lifetime. @throws RowError */
 export function recordValue(fields: Fields, defaultEncoding?: string): RecordValue {
+  const change = fields.text('change') ?? 'put';
+  if (change !== 'put') throw new RowError(`the change ${quoted(change)} cannot store a value`);
   const encoding = fields.text('valueEncoding') || defaultEncoding;
   const value = decodeBytes('value', requiredText(fields, 'value'), encoding);
   if (encoding === 'base64' && !fields.isText('value'))

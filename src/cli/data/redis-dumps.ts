@@ -2,10 +2,10 @@ import { parseDuration } from '../../stdx/duration.js';
 import { quoted } from '../../stdx/nearest.js';
 import { namesIn, unlessInvalid } from './columns.js';
 import { expiryReader } from './expiry-text.js';
-import type { Input } from './input.js';
+import { Doubt } from './file-errors.js';
 import { livingFor, type Lifetime } from './lifetimes.js';
 import type { Fields } from './rows.js';
-import { amountIn, durationIn, ttlOfAmount, type Warn } from './ttl-text.js';
+import { amountIn, durationIn, ttlOfAmount } from './ttl-text.js';
 
 const TYPE = /^(?:string|hash|list|set|zset|sortedset|stream|json|ReJSON-RL)$/i;
 /** The fields beside `key` and `type` that tell a dump from other rows with those names. */
@@ -29,6 +29,8 @@ export const DUMP_DETAILS = [
 /** What tools make of bytes that are not UTF-8: U+FFFD, `\xff`, or a Latin-1 character for each. */
 const CHANGED_BYTES =
   /[\ufffd\x80-\x9f]|\\u(?:fffd|FFFD|00[89])|\\x[\da-fA-F]{2}|[\xc2\xc3][\xa0-\xbf]|(?<![a-zA-Z])\xff|[\0-\x08][\xa0-\xff]|[\xa0-\xff][\0-\x08]/;
+
+const MOVING_IN = 'see "Moving in from Redis" in docs/coding/redis.md';
 
 const expiryIn = expiryReader({ name: 'expiration', sample: [] });
 
@@ -74,62 +76,58 @@ export function dumpedName(row: Fields, name: string): string | undefined {
 }
 
 /** Reads when a dump's row expires. The fields of a record come first. @throws RowError */
-export function dumpedLifetime(fields: Fields, warn: Warn): Lifetime {
+export function dumpedLifetime(fields: Fields): Lifetime {
   const given = (name: string): string | undefined => {
     const text = fields.text(name);
     return !text || amountIn(text) === -1 ? undefined : text;
   };
   const pttl = given('pttl');
   const ttl = given('ttl');
-  if (ttl !== undefined && parseDuration(ttl) !== undefined)
-    return livingFor(durationIn(ttl, warn));
+  if (ttl !== undefined && parseDuration(ttl) !== undefined) return livingFor(durationIn(ttl));
   const time = given('expiresAt') ?? given('expiration') ?? given('expireat');
-  if (time !== undefined) return { expiresAtMs: expiryIn(time, warn) };
+  if (time !== undefined) return { expiresAtMs: expiryIn(time) };
   const text = pttl ?? ttl;
-  if (text === undefined) return undefined;
+  if (text === undefined) return 'never';
   if (pttl === undefined && (Number(text) >= UNIX_TIME_MIN_MS || text.includes(':')))
-    return { expiresAtMs: expiryIn(text, warn) };
+    return { expiresAtMs: expiryIn(text) };
   const amount = amountIn(text);
   const unit = pttl === undefined ? 's' : 'ms';
-  return livingFor(amount === undefined ? durationIn(text, warn) : ttlOfAmount(amount, unit));
+  return livingFor(amount === undefined ? durationIn(text) : ttlOfAmount(amount, unit));
 }
 
-/** Warns if a Redis key or its value shows that the dump's tool has turned bytes into text. */
-export function checkBytes(row: Fields, isEntries: boolean, warn: Warn): void {
+/** @throws Doubt if a Redis key or its value shows that the dump's tool has turned bytes into text */
+export function checkBytes(row: Fields, isEntries: boolean): void {
   const details = isEntries ? unlessInvalid(() => row.inside('value')) : row;
   if (details === undefined || !hasType(details) || details.text('valueEncoding')) return;
   const key = row.text('key') ?? '';
   const value = details.text(dumpedName(details, 'value') ?? '') ?? '';
   if (CHANGED_BYTES.test(key) || CHANGED_BYTES.test(value))
-    warn(
-      'bytes',
-      `${quoted(key)} seems to have binary data that the dump's tool turned into text, so the stored bytes may differ from those in Redis; to keep them, see "Moving in from Redis" in docs/coding/redis.md`,
+    throw new Doubt(
+      `${quoted(key)} seems to have binary data that the dump's tool turned into text: pass --value-encoding utf8 to store the text; to keep the bytes, ${MOVING_IN}`,
     );
 }
 
-/** Returns the function that warns of what an import cannot keep of a dump's row. */
+/** Returns the function that throws a Doubt if an import cannot keep a row's type or database. */
 export function redisLossCheck(
-  input: Input,
-  key: string,
+  {
+    key = '',
+    ignoredFields = [],
+  }: { readonly key?: string | undefined; readonly ignoredFields?: readonly string[] | undefined },
   isEntries: boolean,
-): (fields: Fields, line?: number) => void {
+): (fields: Fields) => void {
   let firstDb: string | undefined;
-  return (fields, line) => {
+  return (fields) => {
     const details = isEntries ? unlessInvalid(() => fields.inside('value')) : fields;
     const type = details?.text('type')?.toLowerCase() ?? 'string';
     const db = fields.text('db');
-    if (type !== 'string')
-      input.warn(
-        'type',
-        `Redis values that are not strings, such as a ${quoted(type)}, are stored as JSON text, which Redis clients read only with GET; to keep hashes, see "Moving in from Redis" in docs/coding/redis.md`,
-        line,
+    if (type !== 'string' && !ignoredFields.includes('type'))
+      throw new Doubt(
+        `a ${quoted(type)} would become JSON text: pass --ignore-fields type to accept that; to keep hashes, ${MOVING_IN}`,
       );
     firstDb ??= db;
     if (db !== undefined && db !== firstDb && !key.includes('{db}'))
-      input.warn(
-        'db',
-        `the Redis databases ${quoted(firstDb ?? '')} and ${quoted(db)} go into one namespace, where equal keys replace each other; split the file by "db" to keep them apart`,
-        line,
+      throw new Doubt(
+        `equal keys of the databases ${quoted(firstDb ?? '')} and ${quoted(db)} would replace each other: split the file by "db", or pass --ignore-fields db`,
       );
   };
 }

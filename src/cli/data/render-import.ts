@@ -91,7 +91,7 @@ export function renderImport(
   const details = [
     [duplicates, `${countOf(duplicates, 'duplicate key')}; the last row wins`],
     [emptyRows, `${countOf(emptyRows, 'empty row')} skipped`],
-    [expired, `${countOf(expired, 'expired row')} skipped`],
+    [expired, `${countOf(expired, 'expired row')}; an expired row deletes its key`],
     [rejected, `${countOf(rejected, 'row')} rejected${where}`],
   ] as const;
   return cleanText(

@@ -9,20 +9,22 @@ import {
   requirePath,
   type Path,
 } from './columns.js';
-import { ExtraFields } from './extra-fields.js';
-import { RowError } from './file-errors.js';
+import { fieldCheck, namespaceMismatch, renamed, without } from './extra-fields.js';
+import { Doubt, RowError } from './file-errors.js';
 import type { Input } from './input.js';
 import { ENTRIES_ADVICE } from './json-table.js';
 import { compileKey, templateColumns } from './key-template.js';
 import {
+  lifetimeFlag,
   lifetimeReader,
-  UnusedLifetimes,
+  unusedLifetimeCheck,
   type Lifetime,
   type LifetimeOptions,
 } from './lifetimes.js';
 import { decodingAdvice, storeOf, type OtherStore } from './other-stores.js';
 import {
   decodeBytes,
+  isPrinted,
   RECORD_FIELDS,
   recordKey,
   recordValues,
@@ -53,12 +55,11 @@ export interface MappingOptions extends LifetimeOptions {
   /** A record's own encodings override these. */
   readonly keyEncoding?: string | undefined;
   readonly valueEncoding?: string | undefined;
+  /** The fields that the import treats as absent. */
+  readonly ignoredFields?: readonly string[] | undefined;
+  /** The target, if the user has not named it. Records from another namespace are then in doubt. */
+  readonly impliedNamespace?: string | undefined;
 }
-
-const LIFETIME_FLAGS: Readonly<Record<string, string>> = {
-  ttl: '--ttl-column',
-  expiresAt: '--expiry-column',
-};
 
 interface ValueOptions extends MappingOptions {
   /** The column that a flag names as the TTL or expiry. It is not read as a record's field. */
@@ -66,26 +67,39 @@ interface ValueOptions extends MappingOptions {
 }
 
 /** @throws RowError */
-type Mapping = (fields: Fields, line: number) => KeyRecord;
+type Mapping = (fields: Fields) => KeyRecord;
 
 /** Returns the function that turns a row into a key and its values. @throws KvError KV_USAGE */
-export function rowMapping(input: Input, table: Table, options: MappingOptions): Mapping {
+export function rowMapping(
+  input: Input,
+  table: Table,
+  options: MappingOptions,
+): (fields: Fields, line: number) => KeyRecord {
   const { layout, sample } = table;
+  const { key, value, valueEncoding, ignoredFields = [] } = options;
+  const isWholeRow = key !== undefined && value === undefined;
+  if (isWholeRow && valueEncoding !== undefined)
+    throw badUsage('--value-encoding needs --value: name the column to decode');
+  if (isWholeRow && ignoredFields.length > 0)
+    throw badUsage('--ignore-fields needs --value, because --key alone stores the whole row');
   const lifetime = lifetimeReader(input, table, options);
   const isDump = isRedisDump(sample);
-  const mapping = isDump && options.key === undefined ? dumpMapping : valueMapping;
-  const map = mapping(input, table, { ...options, lifetimeColumn: lifetime?.path[0] });
-  const isEntries = options.value === 'value.value' && entriesDumpAdvice(sample) !== undefined;
+  const valueOptions = { ...options, lifetimeColumn: lifetime?.path[0] };
+  const map =
+    isDump && key === undefined
+      ? dumpMapping(table, valueOptions)
+      : valueMapping(input, table, valueOptions);
+  const isEntries = value === 'value.value' && entriesDumpAdvice(sample) !== undefined;
   const checkLoss =
-    (isDump && !namesDatabases(sample)) || isEntries
-      ? redisLossCheck(input, options.key ?? '', isEntries)
+    !isWholeRow && ((isDump && !namesDatabases(sample)) || isEntries)
+      ? redisLossCheck(options, isEntries)
       : undefined;
   const mayBeRedis = isEntries || ['key', 'type'].every((name) => layout.columns.includes(name));
-  for (const fields of sample) checkLoss?.(fields);
-  return (fields, line) => {
-    const record = map(fields, line);
-    checkLoss?.(fields, line);
-    if (mayBeRedis) checkBytes(fields, isEntries, (topic, text) => input.warn(topic, text, line));
+  return (row, line) => {
+    const fields = without(row, ignoredFields);
+    checkLoss?.(fields);
+    const record = map(fields);
+    if (mayBeRedis && !isWholeRow && valueEncoding === undefined) checkBytes(row, isEntries);
     const own = lifetime?.read(fields, line);
     const timed = withLifetime(record, own);
     input.sample.text ??= sampleOf(timed, own && lifetime?.cell(fields), fields);
@@ -110,57 +124,44 @@ function sampleOf(
 
 function withLifetime(record: KeyRecord, lifetime: Lifetime): KeyRecord {
   if (lifetime === undefined) return record;
-  return {
-    key: record.key,
-    isChange: record.isChange,
-    values: record.values.map(({ value }) => ({ value, ...lifetime })),
-  };
+  const { key, values } = record;
+  if (lifetime === 'never')
+    return { key, values: values.map(({ value }) => ({ value })), isLasting: true };
+  return { key, values: values.map(({ value }) => ({ value, ...lifetime })) };
 }
 
 /** The first rows only suggest a dump, so each row is still read as a record, with all its own fields. */
-function dumpMapping(input: Input, { sample }: Table, options: ValueOptions): Mapping {
-  const { lifetimeColumn, keyEncoding, valueEncoding } = options;
+function dumpMapping({ sample }: Table, options: ValueOptions): Mapping {
   const known = [...RECORD_FIELDS, ...(namesDatabases(sample) ? DUMP_LIFETIMES : DUMP_DETAILS)];
-  const extra = new ExtraFields(input, STORED_FIELDS, new Set(known));
-  const unused = new UnusedLifetimes(
-    input,
-    known.map((name) => [name]),
-  );
-  return (whole, line) => {
-    const row = lifetimeColumn === undefined ? whole : without(whole, lifetimeColumn);
-    const fields = renamed(row, (name) => dumpedName(row, name));
-    const key = recordKey(fields, keyEncoding);
-    if (isDeletion(fields)) return { key, values: [] };
-    const values = recordValues(fields, ({ names }) => extra.ignore(names, line), valueEncoding);
-    unused.checkRow(row, line);
-    const lifetime = dumpedLifetime(row, (topic, text) => input.warn(topic, text, line));
-    return withLifetime(
-      { key, values, isChange: row.text('change') === 'put' || undefined },
-      lifetime,
-    );
+  const recordOf = recordReader(known, options);
+  const hidden = options.lifetimeColumn === undefined ? [] : [options.lifetimeColumn];
+  return (whole) => {
+    const row = without(whole, hidden);
+    const record = recordOf(renamed(row, (name) => dumpedName(row, name)));
+    const lifetime = dumpedLifetime(row);
+    return lifetime === 'never' ? { ...record, isLasting: true } : withLifetime(record, lifetime);
   };
 }
 
 function valueMapping(input: Input, table: Table, options: ValueOptions): Mapping {
-  const { key, value, keyEncoding, valueEncoding } = options;
-  if (key !== undefined && value === undefined && valueEncoding !== undefined)
-    throw badUsage('--value-encoding needs --value: name the column to decode');
+  const { key, keyEncoding, valueEncoding } = options;
   const store = storeOf(table.sample);
   if (store === undefined)
     return key === undefined || table.layout.columns.length === 0
       ? recordMapping(input, table, options)
       : columnMapping(input, table, { ...options, key });
-  if (valueEncoding === undefined || (store.hasEncodedKeys === true && keyEncoding === undefined)) {
-    if (key === undefined) throw badUsage(`${input.name}: ${decodingAdvice(store)}`);
-    input.warn('store', decodingAdvice(store));
-  }
+  const isEncoded =
+    (valueEncoding === undefined && (key === undefined || options.value !== undefined)) ||
+    (store.hasEncodedKeys === true && keyEncoding === undefined);
+  if (isEncoded) throw badUsage(`${input.name}: ${decodingAdvice(store)}`);
   const columns = key === undefined ? { key: 'key', value: store.value } : { key };
   if (valueEncoding === undefined) return columnMapping(input, table, { ...options, ...columns });
   const map = columnMapping(input, table, { ...options, ...columns, store });
-  return (fields, line) => {
-    if ((fields.text(store.lost) ?? '0') !== '0')
-      input.warn('lost', `the key is stored without its ${store.name} ${store.lost}`, line);
-    return map(fields, line);
+  return (fields) => {
+    if ((fields.text(store.lost) ?? '0') === '0') return map(fields);
+    throw new Doubt(
+      `kv cannot keep the ${store.name} ${store.lost}: pass --ignore-fields ${store.lost} to store the key without`,
+    );
   };
 }
 
@@ -177,9 +178,8 @@ function columnMapping(
   }
   const pathOf = (flag: string, text: string): Path => {
     if (hasTwoMeanings(text, { columns, sample }))
-      input.warn(
-        flag,
-        `${flag} uses the field named ${quoted(text)}, not the nested field with that path`,
+      throw badUsage(
+        `${flag}: ${quoted(text)} is both a name and a path: write a\\.b for the name, or a[b] for the path`,
       );
     if (text === 'key' && sample.length === 1 && findColumn(text, columns) === undefined)
       throw badUsage(
@@ -196,27 +196,28 @@ function columnMapping(
   const path = value === undefined ? undefined : pathOf('--value', value);
   // DynamoDB and MongoDB mark their binary values.
   if (valueEncoding === undefined && /\.(?:B|\$binary\.base64)$/.test(value ?? ''))
-    input.warn(
-      'store',
-      'the values look binary, but are stored as text: to decode them, pass --value-encoding base64',
+    throw badUsage(
+      'the values look binary: pass --value-encoding base64 to decode them, or utf8 to keep the text',
     );
   const mayBeRecords = path?.length === 1 && path[0] === 'value' && columns.includes('key');
   const isExport = columns.includes('valueEncoding');
-  const valuesOf = valuesReader(new ExtraFields(input, STORED_FIELDS), options);
   const used = templateColumns(key).map((column) => findPath(column, { columns, sample }) ?? []);
-  const unused =
-    options.lifetimeColumn === undefined
-      ? new UnusedLifetimes(input, [...used, path ?? []])
+  const recordOf = recordReader(
+    [...RECORD_FIELDS, ...used.flatMap((one) => one.slice(0, 1))],
+    options,
+  );
+  const checkUnused =
+    options.lifetimeColumn === undefined && options.noExpiryColumn !== true
+      ? unusedLifetimeCheck([...used, path ?? []])
       : undefined;
-  if (!mayBeRecords || !isExport) unused?.checkTable({ columns, sample });
-  return (fields, line) => {
+  return (fields) => {
     if (mayBeRecords && (isExport || fields.text('valueEncoding') !== undefined)) {
-      const values = valuesOf(fields, line);
-      if (key === 'key') return { key: recordKey(fields, keyEncoding), values };
-      if ((fields.text('encoding') || 'utf8') === 'utf8') return { key: keyOf(fields), values };
+      const record = recordOf(fields);
+      if (key === 'key') return record;
+      if ((fields.text('encoding') || 'utf8') === 'utf8') return { ...record, key: keyOf(fields) };
       throw new RowError('the key is encoded, so a template cannot use it: pass --key key');
     }
-    unused?.checkRow(fields, line);
+    checkUnused?.(fields);
     const bytes = keyOf(fields);
     const text = path === undefined ? fields.json() : valueAt(fields, path, store && '');
     return { key: bytes, values: [{ value: decodeBytes('value', text, valueEncoding) }] };
@@ -230,21 +231,13 @@ function recordMapping(input: Input, { layout, sample }: Table, options: ValueOp
     (name) => name === 'value' || name !== options.lifetimeColumn,
   );
   const known = separator === undefined ? RECORD_FIELDS : STORED_FIELDS;
-  const extra = new ExtraFields(input, STORED_FIELDS, known);
   const advice = `name the key column with --key; the columns are ${listColumns(columns)}`;
-  for (const name of columns.includes('key') ? columns : []) {
-    const field = extra.likelyField(name, columns);
-    if (field === undefined) continue;
-    const flag = LIFETIME_FLAGS[field];
-    const instead = flag === undefined ? advice : `name it with ${flag}`;
-    const message = `the field ${quoted(name)} is unknown: rename it to ${quoted(field)}, or ${instead}`;
-    throw badUsage(message);
-  }
   const hasValue = columns.includes('value') || columns.includes('siblings');
   const isRecords = columns.includes('key') && (hasValue || columns.every((one) => known.has(one)));
   const dumpAdvice = entriesDumpAdvice(sample);
   // Only --entries names a value column without a key column.
-  if (dumpAdvice !== undefined && options.value !== undefined) input.warn('store', dumpAdvice);
+  if (dumpAdvice !== undefined && options.value !== undefined)
+    throw badUsage(`${input.name}: ${dumpAdvice}`);
   if (columns.length > 0 && !isRecords) {
     if (dumpAdvice !== undefined) throw badUsage(`${input.name}: ${dumpAdvice}`);
     // Objects that share no field, such as the databases of a Redis dump, are no rows of a table.
@@ -252,47 +245,48 @@ function recordMapping(input: Input, { layout, sample }: Table, options: ValueOp
     const mayBeEntries = sample.length === 1 || shareNone || layout.rowsPath !== undefined;
     throw badUsage(mayBeEntries ? `${advice}; ${ENTRIES_ADVICE}` : advice);
   }
-  const valuesOf = valuesReader(extra, options);
-  return (fields, line) => ({
-    key: recordKey(fields, options.keyEncoding),
-    values: isDeletion(fields) ? [] : valuesOf(fields, line),
-    isChange: fields.text('change') === 'put' || undefined,
-  });
+  return recordReader(known, options);
 }
 
-/** A row with a value was stored by every release, so only one without can be a deletion. */
+function recordReader(known: Iterable<string>, options: ValueOptions): Mapping {
+  const {
+    keyEncoding,
+    valueEncoding,
+    lifetimeColumn,
+    impliedNamespace,
+    ignoredFields = [],
+  } = options;
+  const check = fieldCheck([...known, ...ignoredFields], (fields, name) =>
+    lifetimeFlag(fields, [name]),
+  );
+  const hidden = lifetimeColumn === undefined || lifetimeColumn === 'value' ? [] : [lifetimeColumn];
+  let source = impliedNamespace;
+  return (row) => {
+    const fields = without(row, hidden);
+    check(fields);
+    source ||= fields.text('namespace');
+    const mismatch = namespaceMismatch(fields, source ?? '');
+    if (mismatch !== undefined)
+      throw new Doubt(
+        impliedNamespace === undefined
+          ? 'the rows are from several namespaces: split the file, or pass --ignore-fields namespace'
+          : `${mismatch}, or name another target with -n`,
+      );
+    const key = recordKey(fields, keyEncoding);
+    if (isDeletion(fields)) return { key, values: [] };
+    return {
+      key,
+      values: recordValues(fields, check, valueEncoding),
+      isLasting: isPrinted(fields),
+    };
+  };
+}
+
 function isDeletion(fields: Fields): boolean {
   return (
     fields.text('change') === 'delete' &&
     (fields.text('value') ?? fields.text('siblings')) === undefined
   );
-}
-
-function valuesReader(extra: ExtraFields, { valueEncoding, lifetimeColumn }: ValueOptions) {
-  return (row: Fields, line: number): KeyRecord['values'] => {
-    const isOwn = lifetimeColumn === undefined || lifetimeColumn === 'value';
-    const fields = isOwn ? row : without(row, lifetimeColumn);
-    return recordValues(fields, ({ names }) => extra.check(names, line), valueEncoding);
-  };
-}
-
-function without(row: Fields, hidden: string): Fields {
-  return renamed(row, (name) => (name === hidden ? undefined : name));
-}
-
-/** Takes the text of each field from the one that `sourceOf` names, and hides those without one. */
-function renamed(row: Fields, sourceOf: (name: string) => string | undefined): Fields {
-  return {
-    names: row.names.filter((name) => sourceOf(name) !== undefined),
-    text: (name) => {
-      const source = sourceOf(name);
-      return source === undefined ? undefined : row.text(source);
-    },
-    isText: (name) => row.isText(name),
-    isNested: (name) => row.isNested(name),
-    inside: (name) => row.inside(name),
-    json: () => row.json(),
-  };
 }
 
 function valueAt(row: Fields, path: Path, ifMissing: string | undefined): string {

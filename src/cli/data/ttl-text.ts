@@ -1,7 +1,7 @@
 import { quoted } from '../../stdx/nearest.js';
 import { countOf } from '../../stdx/wording.js';
 import { NUMBER, type DecimalMark } from './cell-types.js';
-import { RowError } from './file-errors.js';
+import { Doubt, RowError } from './file-errors.js';
 
 export const DAY_MS = 86_400_000;
 /** Each unit's name, length in milliseconds, and spellings. */
@@ -20,9 +20,6 @@ const UNITS = {
 
 export type TtlUnit = keyof typeof UNITS;
 export const TTL_UNITS = Object.keys(UNITS) as readonly TtlUnit[];
-
-/** Reports a guess. Only the first of each topic is shown. */
-export type Warn = (topic: string, message: string) => void;
 
 export const PLAIN_NUMBER = /^-?\d+(?:\.\d+)?(?:e[+-]?\d+)?$/i;
 /** As a TTL this is 31 years, and as a Unix time the year 2001, so it divides the two. */
@@ -48,7 +45,7 @@ export function amountIn(
   if (marked !== undefined || PLAIN_NUMBER.test(text)) return Number(marked ?? text);
   const [first, second = first] = NUMBER.styles.flatMap((one) => NUMBER.read(text, one) ?? []);
   if (first === second) return first === undefined ? undefined : Number(first);
-  throw new RowError(`${quoted(text)} is ambiguous: ${advice}`);
+  throw new Doubt(`${quoted(text)} is ambiguous: ${advice}`);
 }
 
 /** Says a TTL in the largest unit that divides it, such as `30 days` or `86.4 seconds`. */
@@ -62,13 +59,13 @@ export function ttlInWords(ttlMs: number): string {
 export function ttlOfAmount(amount: number, unit: TtlUnit, isUnitGiven = false): number {
   const unitMs = UNITS[unit][1];
   if (isUnitGiven || amount * Math.min(1, unitMs / 1000) < UNIX_TIME_MIN_S) return amount * unitMs;
-  throw new RowError(
+  throw new Doubt(
     `the TTL "${amount}" is over 31 years: use --expiry-column for a Unix time, or give --ttl-unit`,
   );
 }
 
 /** Reads `1h30m`, `30 days`, ISO 8601's `PT12H` or SQL's `1 day 02:00:00`, in milliseconds. @throws RowError */
-export function durationIn(text: string, warn: Warn, mark?: DecimalMark): number {
+export function durationIn(text: string, mark?: DecimalMark): number {
   const spelt = (text.length > TIME_CHARACTERS_MAX ? '' : text)
     // The numbers of ISO 8601 and of a clock have no thousands.
     .replaceAll(/(?<!^P.*|[:\d.,])\d[\d.,]*\d(?=\s*\p{L})/gu, (number) =>
@@ -84,7 +81,6 @@ export function durationIn(text: string, warn: Warn, mark?: DecimalMark): number
     // A capital M stands for months as often as for minutes.
     const unit = word === 'M' ? undefined : unitSpelt(word);
     if (unit === undefined) return whole;
-    if (unit === 'mo' || unit === 'y') warn(unit, `${quoted(text)} is read in ${unitName(unit)}`);
     totalMs += Number(amount) * UNITS[unit][1];
     return '';
   });

@@ -13,12 +13,12 @@ export function recordOf({ key, value, expiresAtMs, siblings }: Change): KeyReco
 }
 
 /** Formats a change as a record of `kv export`, with its kind first, by which an import knows it. */
-export function changeLine(change: Change): string {
+export function changeLine(change: Change, namespace: string): string {
   const { deleted } = change;
   const item = recordItem(recordOf(change));
   const version = change.version && formatVersion(change.version);
-  if (!deleted) return jsonLine({ change: 'put', ...item, version });
-  return jsonLine({ change: 'delete', key: item.key, encoding: item.encoding, version });
+  if (!deleted) return jsonLine({ change: 'put', ...item, version, namespace });
+  return jsonLine({ change: 'delete', key: item.key, encoding: item.encoding, version, namespace });
 }
 
 const MIN_VALUE_CELLS = 16;

@@ -21,6 +21,8 @@ interface UndoOptions {
   readonly path: string | undefined;
   /** The name of the file otherwise. */
   readonly name: string;
+  /** The namespace that the values come from. */
+  readonly namespace: string;
   readonly cursorPath: string | undefined;
   readonly env: Variables;
   /** `full` is the file that took no more records, if this one continues it. */
@@ -149,10 +151,10 @@ export class UndoFile {
 
   /** Encodes one record at a time, because an escaped value can have six times its size. */
   async #append(file: OpenFile, records: readonly KeyRecord[]): Promise<void> {
-    const { path, cursorPath } = this.#options;
+    const { path, cursorPath, namespace } = this.#options;
     let bytes = 0;
     for (const record of records) {
-      const line = Buffer.from(exportWriter('jsonl').records([record], false));
+      const line = Buffer.from(exportWriter('jsonl', namespace).records([record], false));
       await file.handle.appendFile(line);
       bytes += line.length;
     }

@@ -10,6 +10,7 @@ import { EXIT, Interrupted } from '../errors/exit-codes.js';
 import { cleanText, showKey } from '../output/show-key.js';
 import { eachKey, type KeyOutcome } from './each-key.js';
 import { givenFlags, type Token } from './given-flags.js';
+import { idFacts } from './id-facts.js';
 import { DONE, operationError, type Operation } from './operation-error.js';
 
 /** A key and its result. */
@@ -36,6 +37,13 @@ interface KeyRequest<T> extends Pick<Operation, 'kind' | 'id'> {
   readonly run: (client: KvClient, key: Uint8Array) => Promise<T>;
 }
 
+/** The command line of a batch. */
+interface BatchCall {
+  readonly flags: ConnectionFlags & { readonly 'ignore-fields'?: readonly string[] | undefined };
+  readonly raw: readonly Token[];
+  readonly files: readonly (string | undefined)[];
+}
+
 type Caller = Printer & Pick<ClientCommand, 'withClient'>;
 
 /** Returns the client options for the flags that all operations share. */
@@ -47,15 +55,6 @@ export function operationOptions(flags: OperationFlags): ReadOptions {
 /** Returns a write's id. Without --id it generates one, so that a failure can offer a retry. */
 export function writeId(given: string | undefined): NonNullable<Operation['id']> {
   return { text: given ?? randomUUID(), isGiven: given !== undefined };
-}
-
-/** Returns the JSON fields that describe --id. */
-export function idFacts(
-  id: Operation['id'],
-  { repeated = false, idExpiresAtMs }: WriteResult,
-): { readonly id?: string; readonly repeated?: boolean; readonly idExpiresAt?: string } {
-  if (id?.isGiven !== true || idExpiresAtMs === undefined) return {};
-  return { id: id.text, repeated, idExpiresAt: new Date(idExpiresAtMs).toISOString() };
 }
 
 /** Returns the KEY argument, which only `--batch` can omit. @throws KvError KV_USAGE */
@@ -115,10 +114,7 @@ async function runEach<T extends ReadResult | WriteResult>(
 /** Runs `--batch` on the file in `files`, or on standard input. */
 export async function runBatch(
   caller: Caller & Pick<ClientCommand, 'noteTarget'>,
-  {
-    flags,
-    files,
-  }: { readonly flags: ConnectionFlags; readonly files: readonly (string | undefined)[] },
+  { flags, raw, files }: BatchCall,
   job: BatchJob,
 ): Promise<void> {
   if (files[1] !== undefined)
@@ -129,6 +125,8 @@ export async function runBatch(
     import('../data/settle-first.js'),
   ]);
   const input = await Input.open(files[0] ?? '-');
+  const isLiteral = raw.some(({ flag }) => flag === 'key-encoding');
+  const reading = { isLiteral, ignoredFields: flags['ignore-fields'] };
   const write = (text: string): Promise<void> => caller.output.data(text);
   // A closed pipe ends the process before the writes in flight have settled.
   process.exitCode = job.kind === 'get' ? EXIT.done : EXIT.unread;
@@ -139,7 +137,10 @@ export async function runBatch(
       // If no node responds, the batch reports that for each of its keys.
       if (job.kind !== 'get')
         await caller.noteTarget(client, action, job.options.namespace).catch(expected);
-      return await new Batch(job, { client, signal, write, nowMs: Date.now }).run(input);
+      return await new Batch(
+        { ...job, ...reading },
+        { client, signal, write, nowMs: Date.now },
+      ).run(input);
     },
   ).finally(async () => {
     input.close();

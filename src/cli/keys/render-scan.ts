@@ -12,6 +12,7 @@ import { showKey } from '../output/show-key.js';
 
 /** What `kv scan` shows of each key. */
 export interface ScanForm {
+  readonly namespace: string;
   readonly encoding: KeyEncoding;
   readonly keysOnly: boolean;
 }
@@ -86,12 +87,13 @@ export class ScanTable {
 }
 
 /** Builds the JSON for one key, with the fields of `kv get`. Several siblings leave no single `value`. */
-export function scanItem(entry: ScanEntry, { encoding, keysOnly }: ScanForm): object {
+export function scanItem(entry: ScanEntry, { namespace, encoding, keysOnly }: ScanForm): object {
   const { key, value, sizeBytes, context, siblings } = entry;
   const named = encodeKey(key, encoding);
   return {
     key: named.text,
     encoding: named.encoding,
+    namespace,
     sizeBytes,
     context: context && toHex(context),
     siblings: siblings?.map((one) => ({ ...encodeValue(one.value), ...timesOf(one) })),

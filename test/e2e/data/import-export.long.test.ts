@@ -102,11 +102,25 @@ it("a dry run shows a sample, and uses the cluster's value limit", async () => {
   expect(stderr).toContain('30 is read as 30 days');
 });
 
-it('-q hides no doubt about the unit of a TTL, but --ttl-unit settles it', async () => {
-  const row = 'k,v,cache_min\na,b,600\n';
-  const preview = 'import - -q --key k --value v --ttl-column cache_min --dry-run';
-  expect((await kv(preview, row)).stderr).toMatch(/^warning: .* means 10 hours.*--ttl-unit\n$/);
-  expect((await kv(`${preview} --ttl-unit m`, row)).stderr).toBe('');
+it('a scan or an export is applied to another namespace only if the user says so', async () => {
+  await kv('namespace create cache');
+  await kv('put shared own');
+  await kv('put shared cached -n cache');
+  for (const list of [
+    'scan --keys --json',
+    'scan --keys',
+    'export',
+    'export --format csv',
+    'get shared --json',
+  ]) {
+    const { stdout } = await kv(`${list} -n cache`);
+    expect(await kv('delete --batch', stdout)).toMatchObject({ code: 2 });
+  }
+  const { stdout } = await kv('export -n cache');
+  expect(await kv('import -', stdout)).toMatchObject({ code: 65 });
+  expect((await kv('get shared')).stdout).toBe('own');
+  await kv('import - -n default', stdout);
+  expect((await kv('get shared')).stdout).toBe('cached');
 });
 
 it.each(['SIGINT', 'SIGKILL'] as const)('resumes after %s', async (signal) => {

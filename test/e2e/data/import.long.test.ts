@@ -41,7 +41,7 @@ beforeAll(async () => {
       mode,
       defaultLevel,
       replication: undefined,
-      defaultTtlMs: undefined,
+      defaultTtlMs: mode === 'lww' ? 3_600_000 : undefined,
     };
     await client.askAny((node, ms) => node.changeNamespace({ action: 'create', namespace }, ms));
   }
@@ -195,6 +195,45 @@ describe('import', () => {
     },
   );
 
+  it.each([
+    ['late,"open', 'not closed'],
+    ['late,a\\nb', '--escape'],
+  ])('writes nothing if a late row of a file is %s', async (row, cause) => {
+    const path = await file('late.csv', `k,v\n${`early,${'x'.repeat(300)}\n`.repeat(500)}${row}\n`);
+    await expect(load(path)).rejects.toThrow(cause);
+    expect(await texts('early')).toEqual([]);
+  });
+
+  it.each<[string, SourceOptions, string]>([
+    ['k,v,retention\nguess,1,3', { ttlColumn: 'retention' }, '--ttl-unit'],
+    ['k,v,expires_at\nguess,1,2021-06-01T00:00:00Z', {}, '--expiry-column expires_at'],
+    ['{"k":"guess","v":1,"lifespan":3}', { ttlColumn: 'ttl' }, 'field "ttl"'],
+  ])('writes nothing of %j', async (text, how, cause) => {
+    for (const from of [await file('guess', text), piped(text)])
+      await expect(load(from, {}, { ...COLUMNS, ...how })).rejects.toThrow(cause);
+    expect(await texts('guess')).toEqual([]);
+  });
+
+  it.each(['lww', 'serial', 'siblings'])(
+    'ends a key whose last row has expired in %s mode',
+    async (namespace) => {
+      const input = piped('k,v,end\npass,valid,\npass,revoked,2021-06-01T00:00:00Z\n');
+      await load(input, { namespace }, { expiryColumn: 'end', ...COLUMNS });
+      expect(await texts('pass', namespace)).toEqual([]);
+    },
+  );
+
+  it.each<[string, SourceOptions, boolean]>([
+    ['{"key":"t","encoding":"utf8","value":"v","valueEncoding":"utf8"}', {}, false],
+    ['{"db":0,"key":"t","ttl":-1,"type":"string","value":"v"}', {}, false],
+    ['k,v,ttl\nt,v,-1', { ttlColumn: 'ttl', ...COLUMNS }, false],
+    ['k,v,ttl\nt,v,', { ttlColumn: 'ttl', ...COLUMNS }, true],
+    ['{"key":"t","value":"v"}', {}, true],
+  ])('decides whether %j takes the default TTL', async (text, how, expires) => {
+    await load(piped(text), { namespace: 'lww' }, how);
+    expect((await client.get('t', { namespace: 'lww' })).expiresAtMs !== undefined).toBe(expires);
+  });
+
   it('lists no row twice after a crash between a rejection and its checkpoint', async () => {
     const path = await file('crash.csv', `k,v\n,first\n${'c,1\n'.repeat(300)},last\n`);
     await interrupt(path);
@@ -330,9 +369,9 @@ describe('import', () => {
     await expect(load(good, { rejectedPath: good })).rejects.toThrow('names the file to import');
   });
 
-  it('says how far it got when the file breaks off', async () => {
+  it('says how far it got when a pipe breaks off', async () => {
     const rows = Array.from({ length: 300 }, (_, i) => `q${i},1\n`).join('');
-    await expect(load(await file('quote.csv', `k,v\n${rows}x,"open\n`))).rejects.toThrow(
+    await expect(load(piped(`k,v\n${rows}x,"open\n`))).rejects.toThrow(
       /line 302: .*\n300 rows written/,
     );
   });
@@ -349,7 +388,7 @@ describe('export', () => {
     const path = join(dir, 'carts.csv');
     const pages = client.scan({ namespace, prefix: 'cart' }).pages();
     await writeAtomically(path, (write) =>
-      exportPages(pages, exportWriter('csv'), { write, progress: ignore }),
+      exportPages(pages, exportWriter('csv', namespace), { write, progress: ignore }),
     );
     await client.put('cart', 'later', { namespace });
     const beganMs = Date.now();
@@ -385,14 +424,16 @@ describe('export', () => {
 });
 
 describe('--batch', () => {
+  const inNamespace = (namespace: string) => ({ options: { namespace } });
+
   async function batch(
     kind: BatchJob['kind'],
     lines: readonly string[] | Input,
-    namespace = 'default',
+    more: Partial<BatchJob> = {},
   ) {
     let output = '';
     const write = async (text: string): Promise<void> => void (output += text);
-    const job = { kind, encoding: 'utf8', options: { namespace } } as const;
+    const job: BatchJob = { kind, encoding: 'utf8', ...inNamespace('default'), ...more };
     const { exit } = await new Batch(job, { client, signal, write, nowMs: Date.now }).run(
       lines instanceof Input ? lines : piped(lines.join('\r\n'), 5),
     );
@@ -420,7 +461,7 @@ describe('--batch', () => {
   });
 
   it.each(FILE_FORMATS)('puts, gets and deletes the keys of a %s export', async (format) => {
-    const writer = exportWriter(format);
+    const writer = exportWriter(format, 'default');
     const key = `=${format},"1"`;
     const records = [{ key: Buffer.from(key), values: [{ value: Buffer.from('a\r\nb') }] }];
     const text = writer.start + writer.records(records, true) + writer.end;
@@ -436,18 +477,22 @@ describe('--batch', () => {
   it.each([
     ['{"key":"j1"}{"key":"j2"}'],
     ['{"key":', '"j1"} {', '"key":"j2"}'],
-    ['{"count":2,"items":[{"key":"j1"},{"key":"j2"}]}'],
+    ['{"items":[{"key":"j1"},{"key":"j2"}]}'],
   ])('reads JSON in layout %#', async (...lines) => {
     expect(await batch('get', lines)).toMatchObject({ items: [{ key: 'j1' }, { key: 'j2' }] });
   });
 
   it.each([
     ['put', '{"key":"u","value":"x","expires":"2090-01-01T00:00:00Z"}', '"expires" is unknown'],
-    ['put', '{"key":"u","value":"x","ifMissing":true}', 'use ifAbsent'],
+    ['put', '{"key":"u","value":"x","ifMissing":true}', '"ifMissing" is unknown'],
+    ['get', '{"key":"u","ifAbsent":true}', '"ifAbsent" is unknown'],
+    ['delete', '"u"', 'in quotes'],
+    ['delete', 'u ', 'spaces'],
+    ['delete', '0xff00', 'in hex'],
     ['put', '{"key":"u","value":"x","expiresAt":"2090-02-30T00:00:00Z"}', 'is not a time'],
     ['put', '{"kye":"u","value":[{"key":"u","value":"x"}]}', '"key" is missing'],
-    ['get', '{"key":"75","key_encoding":"hex"}', 'did you mean "encoding"?'],
-    ['delete', '{"key":"u","if_version":"1"}', 'did you mean "ifVersion"?'],
+    ['get', '{"key":"75","key_encoding":"hex"}', '"key_encoding" is unknown'],
+    ['delete', '{"key":"u","if_version":"1"}', 'rename it to "ifVersion"'],
     ['delete', 'u,x,utf8,utf8,,', 'without its header'],
     ['delete', 'damaged\n{"key":"u"}', 'the line is JSON'],
   ] as const)('fails a line of %s %s', async (kind, line, reason) => {
@@ -458,20 +503,48 @@ describe('--batch', () => {
     expect(exit).toBe(65);
   });
 
-  it.each(['source', 'content', 'uid', 'osVersion', 'iface', 'namespace'])(
-    'puts a line with the extra field %s, and warns once',
-    async (name) => {
-      for (const text of [
-        `{"key":"${name}","value":"x","${name}":null}\n`.repeat(2),
-        `key,value,${name}\n${name},x,1`,
-      ]) {
-        const input = piped(text);
-        expect(await batch('put', input)).toMatchObject({ exit: 0 });
-        expect(await texts(name)).toEqual(['x']);
-        expect(input.warnings).toEqual([expect.stringContaining(`"${name}" is ignored`)]);
-      }
-    },
-  );
+  it('puts no line with an unknown field, unless a flag ignores it', async () => {
+    for (const text of [
+      '{"key":"extra","value":"x","source":null}',
+      'key,value,source\nextra,x,1',
+    ]) {
+      await client.delete('extra');
+      expect(await batch('put', piped(text))).toMatchObject({ exit: 65 });
+      expect(await texts('extra')).toEqual([]);
+      expect(await batch('put', piped(text), { ignoredFields: ['source'] })).toMatchObject({
+        exit: 0,
+      });
+    }
+    await expect(batch('put', ['{"ttl":"1h","items":[{"key":"a","value":"b"}]}'])).rejects.toThrow(
+      '"ttl" beside',
+    );
+  });
+
+  it('deletes no key that is from another namespace, or may be', async () => {
+    await client.put('both', 'x');
+    const line = '{"key":"both","namespace":"lww"}';
+    await expect(batch('delete', [line])).rejects.toThrow('-n lww');
+    await expect(batch('delete', ['both'], { options: {} })).rejects.toThrow('-n default');
+    expect(await batch('delete', ['{"key":"other"}', line])).toMatchObject({ exit: 65 });
+    expect(await texts('both')).toEqual(['x']);
+  });
+
+  it('says whether an id is repeated', async () => {
+    const line = '{"key":"once","value":"x","id":"once-1"}';
+    expect(await batch('put', [line, line], inNamespace('serial'))).toMatchObject({
+      items: [{ repeated: false }, { repeated: true, id: 'once-1' }],
+    });
+  });
+
+  it('keeps a lasting key that it has read from the default TTL', async () => {
+    const namespace = 'lww';
+    await client.put('lasting', 'x', { namespace, expiresAtMs: 'never' });
+    const { items } = await batch('get', ['lasting'], inNamespace(namespace));
+    expect(await batch('put', [JSON.stringify(items[0])], inNamespace(namespace))).toMatchObject({
+      exit: 0,
+    });
+    expect((await client.get('lasting', { namespace })).expiresAtMs).toBeUndefined();
+  });
 
   it.each(['KEY,VALUE', 'sep=,\nkey,value', '# made today\n\nkey,value'])(
     'reads the table below %j',
@@ -493,13 +566,11 @@ describe('--batch', () => {
   it('refuses another table, and warns of plain keys that may be more', async () => {
     for (const input of [named('a.csv', 'sku,n\n1,x\n'), piped('key;price\n1;2\n')])
       await expect(batch('delete', input)).rejects.toThrow('looks like a table');
-    for (const text of ['a,1\nb,2', '"a"', 'a ', 'key\na']) {
-      const input = piped(text);
-      await batch('get', input);
-      expect(input.warnings).toHaveLength(1);
-    }
+    const input = piped('a,1\nb,2');
+    await batch('get', input);
+    expect(input.warnings).toHaveLength(1);
     expect(await batch('get', named('a.csv', 'key\nx\n'))).toMatchObject({ items: [{ key: 'x' }] });
-    expect(await batch('get', ['{"key":"x","name":"y"}'])).toMatchObject({ exit: 3 });
+    expect(await batch('get', ['key', '"a"'], { isLiteral: true })).toMatchObject({ exit: 3 });
   });
 
   it.each(['{"key":"a"}', '{"key":"a', '{"key":oops', 'a'])(
@@ -525,7 +596,7 @@ describe('--batch', () => {
       '"ifVersion":null',
     ];
     const lines = conditions.map((one, i) => `{"key":"c","value":"${i}",${one}}`);
-    expect(await batch('put', lines, 'serial')).toMatchObject({ exit: 4 });
+    expect(await batch('put', lines, inNamespace('serial'))).toMatchObject({ exit: 4 });
     expect(await texts('c', 'serial')).toEqual(['1']);
   });
 
@@ -537,7 +608,7 @@ describe('--batch', () => {
     await batch(
       'delete',
       envelope({ result: { items: [{ key: 'gone' }] }, warnings: [] }),
-      'siblings',
+      inNamespace('siblings'),
     );
     expect(await texts('gone', 'siblings')).toEqual([]);
     await expect(batch('delete', envelope({ error: {} }))).rejects.toThrow('this input failed');

@@ -73,7 +73,7 @@ async function load(text: string, namespace: string): Promise<void> {
 async function exported(namespace: string, format: FileFormat): Promise<string> {
   let text = '';
   const write = async (more: string): Promise<void> => void (text += more);
-  await exportPages(client.scan({ namespace }).pages(), exportWriter(format), {
+  await exportPages(client.scan({ namespace }).pages(), exportWriter(format, namespace), {
     write,
     progress: ignore,
   });
@@ -134,7 +134,7 @@ it.each(NAMESPACE_MODES)(
                 ...lifetime,
               });
           }
-          await load((await collect(feed)).map(changeLine).join(''), fed);
+          await load((await collect(feed)).map((one) => changeLine(one, namespace)).join(''), fed);
           await mirrorOnce(namespace, mirrored);
         }
         await load(await exported(namespace, format), imported);

@@ -174,8 +174,8 @@ it('prints what Redis clients change, and exits with 65 at a gap', async () => {
   await redis.call('SET old 0');
   await kv('namespace alter redis --changes 1h');
   const piped = 'changes -n redis --cursor-file redis.cursor';
-  const refused = await stage.command(piped.split(' '), { cwd: stage.dir });
-  expect([refused.code, refused.stderr]).toEqual([2, expect.stringContaining('kv mirror')]);
+  const unsafe = await stage.command(piped.split(' '), { cwd: stage.dir });
+  expect([unsafe.code, unsafe.stderr]).toEqual([2, expect.stringContaining('kv mirror')]);
   const changes = `${piped} --accept-pipe-loss`;
   expect(await kv(changes)).toBe('');
   await redis.call('INCR visits');

@@ -16,6 +16,7 @@ it('a default undo file leaves room for the cursor on a disk that it fills', asy
   const undo = await UndoFile.prepare({
     path: undefined,
     name: join(outside, 'undo.jsonl'),
+    namespace: 'copy',
     cursorPath,
     env: { XDG_STATE_HOME: outside },
     onCreated: () => Promise.resolve(),

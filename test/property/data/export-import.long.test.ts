@@ -35,7 +35,7 @@ const comparable = ({ key, values }: KeyRecord): unknown => [
 ];
 
 it.each(FILE_FORMATS)('reads back any %s export without options', async (format) => {
-  const writer = exportWriter(format);
+  const writer = exportWriter(format, 'shop');
   await fc.assert(
     fc.asyncProperty(anyRecords, async (records) => {
       const body = records.map((record, i) => writer.records([record], i === 0)).join('');
@@ -50,7 +50,7 @@ it.each(FILE_FORMATS)('reads back any %s export without options', async (format)
 });
 
 it.each(FILE_FORMATS)('reads %s rows that span chunks', async (format) => {
-  const writer = exportWriter(format);
+  const writer = exportWriter(format, 'shop');
   const records = fc.sample(anyRecords, { numRuns: 200 }).flat();
   const source = await openSource(
     piped(writer.start + writer.records(records, true) + writer.end, 61),
@@ -64,7 +64,7 @@ it.each(FILE_FORMATS)('reads %s rows that span chunks', async (format) => {
 it('exports no cell that a spreadsheet would run', () => {
   fc.assert(
     fc.property(anyRecords, (records) => {
-      const cells = parse(exportWriter('csv').records(records, true)).flat();
+      const cells = parse(exportWriter('csv', 'shop').records(records, true)).flat();
       expect(cells.filter((cell) => /^\s*[=+@-]|^[\t\r]/.test(cell))).toEqual([]);
     }),
     RUNS,

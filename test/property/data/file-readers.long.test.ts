@@ -10,7 +10,7 @@ import { JsonFields } from '../../../src/cli/data/json-fields.js';
 import { recordValue } from '../../../src/cli/data/records.js';
 import { splitRows, type Row } from '../../../src/cli/data/rows.js';
 import { KvError } from '../../../src/core/errors.js';
-import { piped, read, readAndWarn } from '../../support/data/piped.js';
+import { piped, read } from '../../support/data/piped.js';
 
 const RUNS = { numRuns: 200 };
 const MANY_RUNS = { ...RUNS, numRuns: 10 * RUNS.numRuns };
@@ -75,7 +75,7 @@ describe('CSV', () => {
     );
   });
 
-  it('detects the layout of a well-formed table, or asks or warns', async () => {
+  it('detects the layout of a well-formed table, or asks', async () => {
     const values = fc.array(awkward, { minLength: 1, maxLength: 4 });
     const typical = fc.constantFrom(',', ';', '\t', '|');
     await fc.assert(
@@ -83,15 +83,14 @@ describe('CSV', () => {
         const columns = ['sku', 'v'];
         const rows = cells.map((cell, i) => [`k${i}`, cell]);
         const text = stringify(rows, { delimiter, header, columns, quoted_match: /\r/ });
-        const input = piped(text);
-        const lines = await readAndWarn(input, {
+        const lines = await read(piped(text), {
           value: 'v',
           columns: header ? undefined : columns,
         }).catch((error: unknown) => {
           expect(String(error)).toContain('--separator');
         });
-        if (lines !== undefined && input.warnings.length === 0)
-          expect(lines).toEqual(rows.map((row) => row.join(' ')));
+        for (const [i, line] of lines?.entries() ?? [])
+          if (!/^\d+: .*pass --/.test(line)) expect(line).toBe(rows[i]!.join(' '));
       }),
       RUNS,
     );

@@ -24,6 +24,12 @@ describe('separators', () => {
     expect(await readAndWarn(named(name, 'a\tKnuth, Don\n'), BARE)).toEqual(['a Knuth, Don']);
   });
 
+  it('asks about a space after each separator if no header shows it', async () => {
+    await expect(read('a, b\n', BARE)).rejects.toThrow("--separator ', '");
+    expect(await read('a, b\n', { separator: ', ', ...BARE })).toEqual(['a b']);
+    expect(await read('a, b\n', { separator: ',', ...BARE })).toEqual(['a  b']);
+  });
+
   it('lets quotes and the other rows decide', async () => {
     expect(await readAndWarn('a,"x;y"\n', BARE)).toEqual(['a x;y']);
     expect(await readAndWarn('a;1,5\nb;2\n', BARE)).toEqual(['a 1,5', 'b 2']);
@@ -52,18 +58,19 @@ describe('a header whose index has no name', () => {
 });
 
 describe('quotes and escapes', () => {
-  it('warns of a quote that swallows whole rows, however late', async () => {
+  it('asks about a quote that swallows whole rows, however late', async () => {
     const content = `sku,v\n${MANY}1,"open\n2,x\n3,disc 12"\n`;
-    expect((await readAndWarn(content, V)).at(-1)).toMatch(/line 302: .*--quote none/);
+    expect((await readAndWarn(content, V)).at(-1)).toMatch(/^302: .*--quote none/);
     expect(await readAndWarn('sku,v\n1,"two\nlines"\n', V)).toEqual(['1 two\nlines']);
     expect(await readAndWarn('sku,v\n1,"a\nb,c"\n', { quote: '"', ...V })).toEqual(['1 a\nb,c']);
   });
 
   it.each([
-    ['sku\tv\n1\t"Heroes"\n', '1 Heroes', '--quote none'],
-    ["sku,v\n1,'x'\n", "1 'x'", '--quote single'],
-  ])('warns of the other reading of %j', async (content, row, flag) => {
-    expect(await readAndWarn(content, V)).toEqual([row, has(flag)]);
+    ['sku\tv\n1\t"Heroes"\n', '1 Heroes'],
+    ["sku,v\n1,'x'\n", "1 'x'"],
+  ])('asks about the quotes of %j', async (content, row) => {
+    expect(await read(content, V)).toEqual([has('--quote double')]);
+    expect(await read(content, { quote: '"', ...V })).toEqual([row]);
   });
 
   it('reads backslash escapes inside and outside quotes', async () => {
@@ -146,13 +153,18 @@ describe('headers', () => {
     expect((await read(content, { keepHeaders: true, ...BARE }))[0]).toBe(header.replace(',', ' '));
   });
 
-  it.each<[string, SourceOptions, RegExp]>([
-    ['code,price\na,1\nb,2\n', BARE, /line 1: .*may be a header/],
-    ['a,1\nb,2\n\nsku,v\nc,3\n', V, /line 1: this row may be data/],
-    ['sku,all\n\nsku,v\n1,a\n', {}, /line 3: .*may be a header/],
-    ['sku\n1\nsku\n2\n', {}, /line 3: .*may be a header/],
-  ])('warns of a row of %j that may be lost or invented', async (content, options, warning) => {
-    expect((await readAndWarn(content, options)).at(-1)).toMatch(warning);
+  it.each<[string, SourceOptions, string]>([
+    ['code,price\na,1\nb,2\n', BARE, '1: the row may be a header'],
+    ['sku,all\n\nsku,v\n1,a\n', {}, '3: the key is the name of its column'],
+    ['sku\n1\nsku\n2\n', {}, '3: the key is the name of its column'],
+  ])('invents no row in %j', async (content, options, reason) => {
+    expect(await read(content, options)).toContainEqual(has(reason));
+  });
+
+  it('skips no row that may be data, unless the header is named', async () => {
+    const content = 'a,1\nb,2\n\nsku,v\nc,3\n';
+    await expect(read(content, V)).rejects.toThrow('--header-line 4');
+    expect(await read(content, { headerLine: 4, ...V })).toEqual(['c 3']);
   });
 
   it.each(['SKU,V', '---,-----'])('rejects the row %s below the header', async (row) => {

@@ -2,7 +2,7 @@ import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { openSource, type SourceOptions } from '../../../../src/cli/data/import-source.js';
 import { renderLayout } from '../../../../src/cli/data/render-import.js';
-import { piped, read, readAndWarn } from '../../../support/data/piped.js';
+import { piped, read } from '../../../support/data/piped.js';
 
 const latin = (text: string): Buffer => Buffer.from(text, 'latin1');
 const CLEAN = 'sku,name\n007,Crème 5€\n008,pot\n';
@@ -23,7 +23,7 @@ describe('detection', () => {
       'mixed line ends': CLEAN.replace('\n', '\r').replace('\n', '\r\n').trimEnd(),
       'a title': `Stock,\n${CLEAN}`,
       'a title that names the key': `sku\n${CLEAN}`,
-      'details above the header': `Made,today\nBy,shop\n\n${CLEAN}`,
+      'details above the header': `Made today\nBy shop\n\n${CLEAN}`,
       'empty rows': CLEAN.replaceAll('\n', '\n,\n \n'),
       'separators at the end': CLEAN.replaceAll('\n', ',\n'),
       'UTF-8 with a mark': `\uFEFF${CLEAN}`,
@@ -56,10 +56,9 @@ describe('detection', () => {
     ]);
   });
 
-  it('warns when it drops a column named version', async () => {
-    expect(await readAndWarn('key,value,version\na,b,3\n', { key: undefined })).toEqual([
-      'a b',
-      expect.stringContaining('"version" is ignored'),
+  it('does not drop a column named version', async () => {
+    expect(await read('key,value,version\na,b,3\n', { key: undefined })).toEqual([
+      expect.stringContaining('--ignore-fields version'),
     ]);
   });
 

@@ -41,9 +41,10 @@ describe('layouts', () => {
     await expect(read(content, { rows: 'new' })).rejects.toThrow('has no array "new"');
   });
 
-  it('warns if both an object and its array have the key', async () => {
+  it('asks if both an object and its array have the key', async () => {
     const content = `{"sku":"page","items":[${A}]}`;
-    expect(await readAndWarn(content)).toEqual([`page ${content}`, has('--rows "items"')]);
+    await expect(read(content)).rejects.toThrow('--rows "items"');
+    expect(await read(content, { rows: '.' })).toEqual([`page ${content}`]);
     expect(await readAndWarn(`${content}\n${content}`)).toHaveLength(2);
   });
 
@@ -53,10 +54,9 @@ describe('layouts', () => {
 
   it('does not pass over a page without the array, or another array', async () => {
     await expect(read(`{"items":[${A}]}\n{"error":1}`)).rejects.toThrow('has no array "items"');
-    expect(await readAndWarn(`{"items":[${A}]}\n{"items":[],"more":[${B}]}`)).toEqual([
-      ROWS[0],
-      has('line 2'),
-    ]);
+    const other = `{"items":[${A}]}\n{"items":[],"more":[${B}]}`;
+    await expect(read(other)).rejects.toThrow('--rows');
+    expect(await read(other, { rows: 'items' })).toEqual([ROWS[0]]);
   });
 
   it.each(['{"sku":1,"v":', '{"sku":1,"v":[', '{"sku":"1', '[INFO] x', '{"sku":1},"v":2}', '{'])(
@@ -94,16 +94,15 @@ describe('paths', () => {
     expect((await read(`${ROW}\n{"id":7}`, { key: 'id.$oid' }))[1]).toContain('"id.$oid" is empty');
   });
 
-  it('prefers a name with a dot to a path, and says so', async () => {
-    expect(await readAndWarn('{"a.b":1,"a":{"b":2}}', { key: 'a.b', value: 'a' })).toEqual([
-      '1 {"b":2}',
-      has('not the nested field'),
-    ]);
+  it('asks whether a name with a dot is a path', async () => {
+    const row = '{"a.b":1,"a":{"b":2}}';
+    await expect(read(row, { key: 'a.b' })).rejects.toThrow('both a name and a path');
+    expect(await read(row, { key: 'a\\.b', value: 'a[b]' })).toEqual(['1 2']);
   });
 
-  it('takes the last of two fields with one name, and says so', async () => {
-    expect(await readAndWarn('{"sku":1,"sku":2}', { value: 'sku' })).toEqual([
-      '2 2',
+  it('rejects a row that has a field twice', async () => {
+    expect(await read('{"sku":0}\n{"sku":1,"sku":2}', { value: 'sku' })).toEqual([
+      '0 0',
       has('"sku" appears twice'),
     ]);
   });
@@ -124,8 +123,12 @@ describe('records', () => {
     ['"value":"","expiresAt":"+020000-01-01T00:00:00Z"', 'too late'],
     ['"value":"====","valueEncoding":"base64"', 'not valid base64'],
     ['"value":true,"valueEncoding":"base64"', 'must be a string'],
-    ['"value":"","expires_at":""', 'did you mean "expiresAt"?'],
-    ['"siblings":[{"value":"","value_encoding":"hex"},{"value":""}]', '"valueEncoding"?'],
+    ['"value":"","expires_at":""', '--expiry-column expires_at'],
+    [
+      '"siblings":[{"value":"","value_encoding":"hex"},{"value":""}]',
+      'rename it to "valueEncoding"',
+    ],
+    ['"value":"x","change":"delete"', 'cannot store a value'],
     [`"value":"x","siblings":[${siblings(2)}]`, 'a value and several siblings'],
     [`"siblings":[${siblings(101)}]`, 'the limit is 100'],
   ])('rejects record %#', async (members, reason) => {

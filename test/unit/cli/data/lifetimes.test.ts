@@ -13,6 +13,7 @@ const NOON_MS = Date.UTC(2030, 0, 31, 12);
 const DAY_MS = 86_400_000;
 const HOUR = { ttlMs: 3_600_000 };
 const NOON = { expiresAtMs: NOON_MS };
+const IGNORING = { ignoredFields: ['type', 'db'] };
 const EXPIRED = { expiresAtMs: 0 };
 
 /** Returns each row's lifetime or problem, and then the warnings. */
@@ -49,30 +50,24 @@ describe('--ttl-column', () => {
     ['TTL', ' 3600.0', [HOUR]],
     ['ttl', '1h', [HOUR]],
     ['ttl_ms', '3600000', [HOUR]],
-    ['pttl', '3600000', [HOUR]],
     ['ttl_days', '30', [{ ttlMs: 30 * DAY_MS }]],
-    ['daysToLive', '30', [{ ttlMs: 30 * DAY_MS }, has('as days, so "30" means 30 days')]],
-    ['cache_min', '60', [HOUR, has('as minutes, so "60" means 1 hour')]],
-    ['idleMins', '60', [HOUR, has('--ttl-unit')]],
+    ['ttlHours', '1', [HOUR]],
     ['ttl_days', '36500', [{ ttlMs: 36_500 * DAY_MS }]],
     ['ttl_days', '1h', [HOUR]],
-    ['ttl_us', '3600000000', [HOUR, has('as microseconds')]],
-    ['ttl_m', '60', [HOUR, has('as minutes')]],
-    ['ttl_months', '1', [{ ttlMs: 30 * DAY_MS }, has('30 days')]],
-    ['ttl_seconds_us', '3600', [HOUR, has('as seconds')]],
+    ['retention', '1h', [HOUR]],
     ['ttl', '1 Hour', [HOUR]],
     ['ttl', 'PT60M', [HOUR]],
     ['ttl', '3 600', [HOUR]],
     ['ttl', '1 day 24:00:00', [{ ttlMs: 2 * DAY_MS }]],
-    ['ttl', 'P1M', [{ ttlMs: 30 * DAY_MS }, has('30 days')]],
+    ['ttl', 'P1M', [{ ttlMs: 30 * DAY_MS }]],
     ['ttl', '3M', [has('not a number')]],
     ['ttl', '1:30', [has('not a number')]],
-    ['ttl', '20300131', [{ ttlMs: 20_300_131_000 }, has('like a date')]],
+    ['ttl', '20300131', [has('may be a date')]],
     ['ttl', '', [{}]],
     ['ttl', '-1', [{}]],
     ['ttl', '−1', [{}]],
     ['ttl', '-1.00E+00', [{}]],
-    ['ttl', '0', [{}, has('no expiry')]],
+    ['ttl', '0', [has('--zero-means')]],
     ['ttl', '-2', [EXPIRED]],
     ['ttl', 'soon', [has('not a number')]],
     ['ttl', `${NOON_MS / 1000}`, [has('--expiry-column')]],
@@ -88,17 +83,27 @@ describe('--ttl-column', () => {
     expectInAll('3600000', { ttlColumn: 'ttl', ttlUnit: 'ms' }, [HOUR]));
 
   it.each([
-    ['days,ttl(days)', 'ttl(days)', [HOUR]],
-    ['duration_ms,ttl(duration_ms)', 'ttl(duration_ms)', [HOUR]],
-    ['ttl_max,ttl_min', 'ttl_min', [HOUR, has('as seconds')]],
-  ])('reads seconds under the header %s', async (header, ttlColumn, wanted) => {
-    expect(await lifetimes(`key,${header}\nk,1,3600`, { key: 'key', ttlColumn })).toEqual(wanted);
+    'retention',
+    'pttl',
+    'daysToLive',
+    'ttl_min',
+    'ttl_us',
+    'ttl_months',
+    'ttl(days)',
+    'expires_in',
+  ])('needs --ttl-unit for a number in %s', async (ttlColumn) => {
+    await expectInAll('1', { ttlColumn }, [has('--ttl-unit')]);
+    await expectInAll('1', { ttlColumn, ttlUnit: 'h' }, [HOUR]);
+  });
+
+  it('reads 0 as --zero-means says', async () => {
+    await expectInAll('0', { ttlColumn: 'ttl', zeroMeans: 'never' }, [{}]);
+    await expectInAll('0', { ttlColumn: 'ttl', zeroMeans: 'expired' }, [EXPIRED]);
   });
 
   it('takes no unit from the outer names of a path', async () => {
-    const file = '{"key":"k","opening_hours":{"ttl":3600},"ttl":{"hours":1}}';
-    for (const ttlColumn of ['opening_hours.ttl', 'ttl.hours'])
-      expect(await lifetimes(file, { key: 'key', ttlColumn })).toEqual([HOUR]);
+    const file = '{"key":"k","opening_hours":{"ttl":3600}}';
+    expect(await lifetimes(file, { key: 'key', ttlColumn: 'opening_hours.ttl' })).toEqual([HOUR]);
   });
 
   it.each<[string, SourceOptions, unknown[]]>([
@@ -114,8 +119,8 @@ describe('--ttl-column', () => {
     ['PT86.400S', { decimal: 'comma' }, [{ ttlMs: 86_400 }]],
     ['3600.0', { decimal: 'comma' }, [HOUR]],
     ['86,400', {}, [has('--decimal')]],
-    ['86.400', { ttlUnit: 's' }, [{ ttlMs: 86_400 }, has('--decimal comma')]],
-    ['86.400 s', {}, [{ ttlMs: 86_400 }, has('--decimal comma')]],
+    ['86.400', { ttlUnit: 's' }, [has('--decimal')]],
+    ['86.400 s', {}, [has('--decimal')]],
   ])('reads %s with %j', async (cell, flags, wanted) => {
     const options = { key: 'key', ttlColumn: 'ttl', ...flags };
     expect(await lifetimes(`key;n;ttl\nk;1;${cell}`, options)).toEqual(wanted);
@@ -150,19 +155,21 @@ describe('--ttl-column', () => {
   it("prefers the flag to a row's unit, and both to the name", async () => {
     const flags = { key: 'key', ttlColumn: 'ttl', ttlUnit: 'm' } as const;
     const file = 'key,ttl,ttl_unit\na,60,HOURS\nb,60,';
-    expect(await lifetimes(file, flags)).toEqual([HOUR, HOUR, has('the row says hours')]);
+    expect(await lifetimes(file, flags)).toEqual([HOUR, HOUR, has('says hours')]);
     expect(await lifetimes(file, { ...flags, ttlUnit: undefined })).toEqual([
       { ttlMs: 216_000_000 },
       { ttlMs: 60_000 },
     ]);
-    expect(await lifetimes('key,ttl,unit\na,60,days', flags)).toEqual([HOUR, has('not used')]);
+    expect(await lifetimes('key,ttl,unit\na,60,days', { ...flags, ttlUnit: undefined })).toEqual([
+      has('--ttl-unit'),
+    ]);
     await expectInAll('1', { ttlColumn: 'ttl_days', ttlUnit: 'h' }, [HOUR, has('says days')]);
   });
 
   it('may name a JSON field that only late rows have, but not a misspelt one', async () => {
-    const rows = `${'{"key":"a","value":"b"}\n'.repeat(201)}{"key":"a","value":"b","left":3600}`;
+    const rows = `${'{"key":"a","value":"b"}\n'.repeat(201)}{"key":"a","value":"b","left":"1h"}`;
     const found = await lifetimes(rows, { ...COLUMNS, ttlColumn: 'left' });
-    expect(found.slice(-3)).toEqual([HOUR, has('first rows have no field'), has('as seconds')]);
+    expect(found.at(-1)).toEqual(HOUR);
     await expect(lifetimes(rows, { ...COLUMNS, ttlColumn: 'valeu' })).rejects.toThrow('did you');
   });
 });
@@ -204,14 +211,14 @@ describe('--expiry-column', () => {
   );
 
   it.each([
-    ['20300131120000', undefined, NOON_MS, 'UTC'],
-    ['2030-01-31', '-12:00', NOON_MS, 'day begins'],
-    ['20300131', '-12:00', NOON_MS, 'day begins'],
-    ['2030013112', undefined, 2_030_013_112_000, 'Unix time, 2034'],
-    ['640316880000000000', undefined, 640_316_880_000, 'Unix time, 1990'],
-    ['1970-01-01T00:00:00Z', undefined, 0, 'no expiry'],
-  ])('says how it reads %s', (...[cell, timeZone, expiresAtMs, warning]) =>
-    expectInAll(cell, { expiryColumn: 'until', timeZone }, [{ expiresAtMs }, has(warning)]),
+    ['20300131120000', undefined, has('--time-zone')],
+    ['2030-01-31', '-12:00', NOON],
+    ['20300131', '-12:00', NOON],
+    ['2030013112', undefined, has('ISO 8601')],
+    ['640316880000000000', undefined, has('ISO 8601')],
+    ['1970-01-01T00:00:00Z', undefined, has('--zero-means')],
+  ])('does not guess at %s', (cell, timeZone, wanted) =>
+    expectInAll(cell, { expiryColumn: 'until', timeZone }, [wanted]),
   );
 
   it('learns the order of day and month from other rows, or from --date-order', async () => {
@@ -259,17 +266,20 @@ describe('a likely column that no flag names', () => {
     ['session_ttl', '--ttl-column'],
     ['session_ttl_days', '--ttl-column'],
     ['retention_hours', '--ttl-column'],
+    ['retention', '--ttl-column'],
     ['expires_in', '--ttl-column'],
     ['expiresAt', '--expiry-column'],
     ['Expiry Date', '--expiry-column'],
-  ])('%s gets a warning', async (name, flag) => {
-    for (const file of [`key,value,${name}\nk,v,`, `{"key":"k","value":"v","${name}":null}`])
-      expect(await readAndWarn(file, COLUMNS)).toEqual(['k v', has(flag)]);
+  ])('%s is in doubt', async (name, flag) => {
+    for (const file of [`key,value,${name}\nk,v,`, `{"key":"k","value":"v","${name}":null}`]) {
+      expect(await read(file, COLUMNS)).toEqual([has(flag)]);
+      expect(await readAndWarn(file, { noExpiryColumn: true, ...COLUMNS })).toEqual(['k v']);
+    }
   });
 
-  it('gets a warning in a late row too', async () => {
-    const rows = `${'{"key":"a","value":"b"}\n'.repeat(201)}{"key":"a","value":"b","ttl":1}`;
-    expect((await readAndWarn(rows, COLUMNS)).at(-1)).toEqual(has('line 202: "ttl"'));
+  it('is found inside a late row too', async () => {
+    const rows = `${'{"key":"a","value":"b"}\n'.repeat(201)}{"key":"a","value":"b","about":{"ttl":1}}`;
+    expect((await readAndWarn(rows, COLUMNS)).at(-1)).toEqual(has('202: "about.ttl"'));
   });
 
   it.each(['title', 'bottle', 'expired', 'expiry_reason', 'experience'])(
@@ -295,18 +305,19 @@ describe.each(['"db":"crm"', '"db":0', '"event":"signup"'])(
       '"change":"delete"',
     ])('keep the meaning of %s in a late row', async (fields) => {
       const last = async (file: string): Promise<unknown> => {
-        const source = await openSource(piped(file), {});
+        const source = await openSource(piped(file), IGNORING);
         const records = [];
         for await (const rows of source.table.rows)
           records.push(...rows.map((one) => source.recordOf(one)));
-        return records.at(-1);
+        const { key, values } = records.at(-1)!;
+        return { key, values };
       };
       expect(await last(late(fields))).toEqual(await last(`{"key":"6b",${fields}}`));
     });
 
-    it('get a warning for a field that is ignored', async () => {
+    it('may have no unknown field', async () => {
       const file = late('"value":"62","value_encoding":"hex"');
-      expect(await lifetimes(file, {})).toContainEqual(has('"value_encoding" is ignored'));
+      expect(await lifetimes(file, IGNORING)).toContainEqual(has('"value_encoding" is unknown'));
     });
   },
 );
@@ -318,9 +329,9 @@ describe('a file from Redis', () => {
     ['"\\u00ff\\u0000\\u00fe"', true],
     ['"\\\\xff"', true],
     ['"Grüße, 数\\u0000"', false],
-  ])('with the value %s gets a warning of changed bytes: %s', async (value, isWarned) => {
+  ])('with the value %s may have changed bytes: %s', async (value, isChanged) => {
     const details = `"type":"string","value":${value}`;
-    const wanted = isWarned ? [{}, has('binary')] : [{}];
+    const wanted = isChanged ? [has('--value-encoding utf8')] : [{}];
     expect(await lifetimes(`{"db":0,"key":"k",${details}}`, {})).toEqual(wanted);
     const flags = { entries: true, key: 'key', value: 'value.value' };
     expect(await lifetimes(`{"k":{${details}}}`, flags)).toEqual(wanted);
@@ -350,7 +361,7 @@ describe('a file from Redis', () => {
     expect(await lifetimes(file, {})).toEqual([{}]);
   });
 
-  it.each(['expiry', 'expire_at', 'ttl_ms'])('gets a warning for a field %s', async (name) => {
+  it.each(['expiry', 'expire_at', 'ttl_ms'])('is refused with a field %s', async (name) => {
     const row = '{"key":"k","value":"v","db":0,"type":"string"}\n';
     const file = `${row.repeat(201)}${row.replace('}', `,"${name}":${NOON_MS}}`)}`;
     expect((await lifetimes(file, {})).at(-1)).toEqual(has(`--expiry-column ${name}`));
@@ -364,15 +375,13 @@ describe('a file from Redis', () => {
     expect(await lifetimes(file, flags)).toEqual([{ ttlMs: 2_592_000_000 }]);
   });
 
-  it('gets a warning for other types and for a second database', async () => {
+  it('needs a flag for other types and for a second database', async () => {
     const file = `{"db":0,"key":"a","type":"hash","hash":{"f":"1"}}
       {"db":1,"key":"a","type":"string","value":"v"}`;
-    expect(await readAndWarn(file, { key: undefined })).toEqual([
-      'a {"f":"1"}',
-      'a v',
-      has('JSON text'),
-      has('one namespace'),
-    ]);
+    const ignoring = (...ignoredFields: string[]) => read(file, { key: undefined, ignoredFields });
+    expect(await ignoring()).toContainEqual(has('--ignore-fields type'));
+    expect(await ignoring('type')).toContainEqual(has('--ignore-fields db'));
+    expect(await ignoring('type', 'db')).toEqual(['a {"f":"1"}', 'a v']);
   });
 
   it.each([
@@ -394,8 +403,8 @@ describe('a file from Redis', () => {
       await expect(lifetimes(file, {})).rejects.toThrow(
         `--entries --key key --value value.value ${advice}`,
       );
-      const flags = { entries: true, key: 'key', value: 'value.value' };
-      expect(await lifetimes(file, { ...flags, ...flag })).toEqual([{}, wanted, has('JSON text')]);
+      const flags = { entries: true, key: 'key', value: 'value.value', ignoredFields: ['type'] };
+      expect(await lifetimes(file, { ...flags, ...flag })).toEqual([{}, wanted]);
       expect((await lifetimes(file, { ...flags, ttlColumn: 'value.ttl' }))[0]).toEqual({});
     },
   );

@@ -6,49 +6,36 @@ const has = (text: string): unknown => expect.stringContaining(text);
 const RECORDS = { key: undefined };
 const COLUMNS = { key: 'key', value: 'value' };
 
-describe('an extra field of a record', () => {
-  it.each([
-    'source',
-    'title',
-    'tel',
-    'keys',
-    'values',
-    'contentEncoding',
-    'expired',
-    'expiry_reason',
-  ])('%s is ignored with one warning', async (name) => {
-    const json = `{"key":"a","value":"b","${name}":1}\n`.repeat(2);
-    for (const content of [json, `key,value,${name}\na,b,1\na,b,1`])
-      expect(await readAndWarn(content, RECORDS)).toEqual([
-        'a b',
-        'a b',
-        has(`"${name}" is ignored`),
-      ]);
-  });
+describe('an unknown field of a record', () => {
+  it.each(['source', 'tll', 'expiry', 'value-encodng', 'ifAbsent', 'id'])(
+    '%s is refused, unless a flag ignores it',
+    async (name) => {
+      for (const content of [`{"key":"a","value":"b","${name}":1}`, `key,value,${name}\na,b,1`]) {
+        expect(await read(content, RECORDS)).toEqual([has(`--ignore-fields ${name}`)]);
+        expect(await readAndWarn(content, { ignoredFields: [name], ...RECORDS })).toEqual(['a b']);
+      }
+    },
+  );
 
-  it.each([
-    ['TTL', 'ttl'],
-    ['tll', 'ttl'],
-    ['time_to_live', 'ttl'],
-    ['expiry', 'expiresAt'],
-    ['exipresAt', 'expiresAt'],
-    ['value-encodng', 'valueEncoding'],
-    ['keyEncoding', 'encoding'],
-  ])('%s is refused as a misspelling of %s', async (name, field) => {
-    await expect(read(`{"key":"a","value":"b","${name}":1}`, RECORDS)).rejects.toThrow(
-      `rename it to "${field}"`,
-    );
+  it('cannot be ignored in a row that is stored whole', async () => {
+    await expect(read('sku,pin\n1,2', { ignoredFields: ['pin'] })).rejects.toThrow('needs --value');
   });
+});
 
-  it('is rejected if it is a condition', async () => {
-    expect(await read('{"key":"a","value":"b","ifAbsent":true}', RECORDS)).toEqual([
-      has('put --batch'),
+describe('a record that names its namespace', () => {
+  const from = (namespace: string): string =>
+    `${JSON.stringify({ key: 'a', value: 'b', namespace })}\n`;
+
+  it('goes elsewhere only if the user has named the target', async () => {
+    expect(await read(from('cache'), { impliedNamespace: 'default', ...RECORDS })).toEqual([
+      has('-n cache'),
     ]);
+    expect(await read(from('cache'), { impliedNamespace: 'cache', ...RECORDS })).toEqual(['a b']);
+    expect(await read(from('cache'), RECORDS)).toEqual(['a b']);
   });
 
-  it('gives a bounded number of warnings', async () => {
-    const rows = Array.from({ length: 50 }, (_, i) => `{"key":"a","value":"b","f${i}":1}\n`);
-    expect(await readAndWarn(rows.join(''), RECORDS)).toHaveLength(50 + 10);
+  it('is not mixed with those of another', async () => {
+    expect(await read(from('x') + from('y'), RECORDS)).toEqual(['a b', has('several namespaces')]);
   });
 });
 
@@ -65,7 +52,7 @@ describe('encoded columns', () => {
   ])('decodes %s, or names the flag', async (content, flags) => {
     expect(await readAndWarn(content, { ...COLUMNS, ...flags })).toEqual(['a  x', 'b ']);
     expect(await readAndWarn(content, { ...RECORDS, ...flags })).toEqual(['a  x', 'b ']);
-    expect(await readAndWarn(content, COLUMNS)).toContainEqual(has('--value-encoding base64'));
+    await expect(read(content, COLUMNS)).rejects.toThrow('--value-encoding base64');
     await expect(read(content, RECORDS)).rejects.toThrow('--value-encoding base64');
   });
 
@@ -81,13 +68,13 @@ describe('encoded columns', () => {
     ]);
   });
 
-  it('warns of a lease, of missing values, and of an export that is cut short', async () => {
+  it('asks about a lease, and warns of missing values and of an export that is cut short', async () => {
     const content = '{"kvs":[{"key":"YQ==","mod_revision":2,"lease":7}],"more":true}';
-    expect(await readAndWarn(content, { ...COLUMNS, ...BOTH })).toEqual([
+    expect(await read(content, { ...COLUMNS, ...BOTH })).toEqual([has('--ignore-fields lease')]);
+    expect(await readAndWarn(content, { ignoredFields: ['lease'], ...COLUMNS, ...BOTH })).toEqual([
       'a ',
       has('--limit'),
       has('no value'),
-      has('lease'),
     ]);
   });
 

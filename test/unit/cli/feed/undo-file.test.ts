@@ -11,6 +11,7 @@ const prepare = (options: Partial<Options>): Promise<UndoFile> =>
   UndoFile.prepare({
     path: undefined,
     name: 'undo.jsonl',
+    namespace: 'copy',
     cursorPath: undefined,
     env: {},
     onCreated: () => Promise.resolve(),
