@@ -116,7 +116,8 @@ export class ImportParts {
     });
     for await (const rows of profile === undefined ? [source.table.firstRows] : source.table.rows) {
       checkRows(source, rows);
-      await progress?.((this.#checkedRows += rows.length), isOneOfMany ? undefined : input.share);
+      this.#checkedRows += rows.length;
+      await progress?.(this.#checkedRows, isOneOfMany ? undefined : input.share);
     }
     let kept = profile === undefined ? source : undefined;
     if (kept === undefined) this.#release(input);

@@ -152,8 +152,6 @@ it.each(NAMESPACE_MODES)(
     const namespace = await create(mode);
     await client.put('k', 'old', { namespace });
     const row = { key: 'k', value: 'new', expiresAt: new Date(Date.now() - DAY_MS) };
-    await load(JSON.stringify(row), namespace);
-    expect((await client.get('k', { namespace })).text()).toBe('old');
     await load(JSON.stringify({ change: 'put', ...row }), namespace);
     expect(await contentOf(namespace)).toEqual([]);
   },

@@ -309,8 +309,7 @@ describe.each(['"db":"crm"', '"db":0', '"event":"signup"'])(
         const records = [];
         for await (const rows of source.table.rows)
           records.push(...rows.map((one) => source.recordOf(one)));
-        const { key, values } = records.at(-1)!;
-        return { key, values };
+        return records.map(({ key, values }) => ({ key, values })).at(-1);
       };
       expect(await last(late(fields))).toEqual(await last(`{"key":"6b",${fields}}`));
     });
