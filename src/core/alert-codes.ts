@@ -290,7 +290,7 @@ export const ALERTS = {
   },
   KV_INPUT_AMBIGUOUS: {
     means:
-      'An imported file, or a key that looks like hex, can be read in two ways and the command chose one, or a part of it is ignored.',
+      'The input or the target may not be what was meant, as with a key that looks like hex, or an export that was cut short.',
     next: 'Check the result, and pass the flag that the message names.',
     degrades: 'never',
   },
