@@ -19,7 +19,7 @@ export default class BackupDelete extends BaseCommand {
 
   static override readonly description = `Keeps the segments that other backups need, and any file that kv did not write. Needs no cluster. Copies in other directories or on other hosts stay.
 
-Warns if an unfinished restore needs the backup, because that restore can then never finish. In a bucket with versioning, the deleted objects stay as old versions and free no space.`;
+Refuses if an unfinished restore needs the backup, because that restore could then never finish. Fails if another backup's unreadable manifest keeps the data from being deleted. In a bucket with versioning, the deleted objects stay as old versions and free no space.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> /mnt/nfs/kv 20260301-023000-9f3a',
@@ -37,7 +37,11 @@ Warns if an unfinished restore needs the backup, because that restore can then n
   static override readonly flags = {
     yes: Flags.boolean({ char: 'y', summary: 'do not ask for confirmation' }),
     'unless-restoring': Flags.boolean({
-      summary: 'refuse if an unfinished restore needs the backup',
+      summary: 'refuse if an unfinished restore needs the backup (the default)',
+    }),
+    'even-if-restoring': Flags.boolean({
+      summary: 'delete the backup although an unfinished restore needs it',
+      exclusive: ['unless-restoring'],
     }),
     ...ACCESS_FLAGS,
   };
@@ -52,7 +56,11 @@ Warns if an unfinished restore needs the backup, because that restore can then n
     for (const { folder } of files) if (folder.locked !== undefined) throw folder.locked;
     if (holds.length > 0) {
       const need = `${holdersText(holds)} needs backup ${id}`;
-      if (flags['unless-restoring']) throw new KvError('KV_BACKUP_HELD', `${need}; it was kept`);
+      if (!flags['even-if-restoring'])
+        throw new KvError(
+          'KV_BACKUP_HELD',
+          `${need}, so it was kept: finish that restore, or add --even-if-restoring`,
+        );
       this.warnOnce({ code: 'KV_BACKUP_HELD', message: `${need}, and cannot finish without it` });
     }
     const isLast = state === 'complete' && all.filter((one) => one.state === state).length === 1;
@@ -63,6 +71,7 @@ Warns if an unfinished restore needs the backup, because that restore can then n
     });
     const folders = [...new Set(files.map(({ folder }) => folder))];
     const warnings: Warning[] = [];
+    let exit: KvError['row']['exit'] | undefined;
     let freedBytes = 0;
     let versionedBytes = 0;
     // A command that lists the directory meanwhile must not find a backup that only lacks some parts.
@@ -71,6 +80,7 @@ Warns if an unfinished restore needs the backup, because that restore can then n
       const { blockedBy, ...deleted } = await deleteParts(folder, [id]);
       freedBytes += deleted.freedBytes;
       versionedBytes += deleted.versionedBytes;
+      exit ??= blockedBy?.row.exit;
       if (blockedBy !== undefined)
         warnings.push({
           code: blockedBy.code,
@@ -87,6 +97,7 @@ Warns if an unfinished restore needs the backup, because that restore can then n
     await this.print({
       result: { dir, id, folders: folders.map(({ path }) => path), freedBytes, versionedBytes },
       warnings,
+      exit,
       text: () =>
         `deleted backup ${id} from ${countOf(folders.length, 'node folder')}; freed ${formatSize(freedBytes)}\n`,
     });

@@ -17,7 +17,7 @@ import {
   isUnagreed,
 } from '../../restore/by-node/cluster-id.js';
 import { restoredCluster } from '../../restore/by-node/restored-cluster.js';
-import { findBackup, withParts } from '../../restore/io/open-parts.js';
+import { findBackup, whileHeld, withParts } from '../../restore/io/open-parts.js';
 import type { ProgressEnv } from '../../store/api/format.js';
 import { LogDisk } from '../../store/api/open.js';
 import { restoreId } from '../../wording/job-progress.js';
@@ -178,8 +178,19 @@ async function restoreFrom(
   };
   const records = new LogDisk({ onProgress, ...env });
   const parts = { env: { ...env, onProgress, records }, options: config.storage, name, summary };
-  await withParts(backup, (lanes) =>
-    restoreDirectory({ lanes, confirm, clusterId, isFilled, ...parts, ...choice }),
+  const onFailure = (message: string): void => env.log.warn(message);
+  const hold = {
+    dir,
+    access: config,
+    node: name,
+    cluster: state.clusterName,
+    clusterId,
+    onFailure,
+  };
+  await whileHeld(backup, hold, () =>
+    withParts(backup, (lanes) =>
+      restoreDirectory({ lanes, confirm, clusterId, isFilled, ...parts, ...choice }),
+    ),
   );
 }
 

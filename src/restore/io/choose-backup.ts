@@ -1,7 +1,7 @@
-import type { BackupSummary } from '../../core/backup/manifest.js';
+import { coversNamespaces, scopeOf, type BackupSummary } from '../../core/backup/manifest.js';
 import { badUsage, KvError } from '../../core/errors.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
-import { isLockName } from '../../core/metadata/restart-lease.js';
+import { isLockName, userNamespaces } from '../../core/metadata/restart-lease.js';
 import { backupCalled, type StoredBackup } from '../../host/backup/read-backups.js';
 import { shortened } from '../../stdx/nearest.js';
 import { shellQuote } from '../../stdx/shell-words.js';
@@ -12,7 +12,7 @@ const FUTURE_MS = 60_000;
 /** What the user asked to restore. */
 export interface BackupChoice {
   readonly dir: string;
-  /** Defaults to the newest backup that has the namespaces, or to the first one after `atMs`. */
+  /** Defaults to the newest backup with any of the namespaces, or the first with all after `atMs`. */
   readonly id?: string | undefined;
   readonly atMs?: number | undefined;
   /** Empty for all. */
@@ -45,6 +45,7 @@ export function chooseBackup(
     throw badUsage(`${dir} holds backups of several clusters: choose one with --backup ID`, {
       hints: [`kv backup list ${shellQuote(dir)}`],
     });
+  if (id === undefined) refuseMixed(chosen, retained.filter(isReadable), choice);
   checkParts(chosen, choice);
   return { chosen, series };
 }
@@ -63,13 +64,46 @@ function defaultOf(
   backups: readonly StoredBackup[],
   { atMs, namespaces }: BackupChoice,
 ): StoredBackup | undefined {
+  if (atMs !== undefined) {
+    const later = backups.filter(({ summary }) => (summary?.upToMs ?? 0) >= atMs);
+    const covering = later.find(
+      ({ summary }) => summary !== undefined && coversNamespaces(scopeOf(summary), namespaces),
+    );
+    return covering ?? later[0] ?? backups.at(-1);
+  }
   const has = ({ summary }: StoredBackup): boolean =>
-    namespaces.every((name) => summary?.namespaces.includes(name) !== false);
-  const found =
-    atMs === undefined
-      ? (backups.findLast((one) => has(one) && !isFromFuture(one)) ?? backups.findLast(has))
-      : backups.find(({ summary }) => (summary?.upToMs ?? 0) >= atMs);
-  return found ?? backups.at(-1);
+    namespaces.length === 0 ||
+    namespaces.some((name) => summary?.namespaces.includes(name) !== false);
+  return (
+    backups.findLast((one) => has(one) && !isFromFuture(one)) ??
+    backups.findLast(has) ??
+    backups.at(-1)
+  );
+}
+
+/**
+ * Refuses to choose if a wanted namespace is only in another backup. One of the two would restore
+ * too little, and the other could restore older values than the directory has.
+ */
+function refuseMixed(
+  { id, summary }: ReadableBackup,
+  others: readonly ReadableBackup[],
+  { dir, atMs, namespaces }: BackupChoice,
+): void {
+  // For an earlier moment, a full backup also brings back the namespaces that were dropped.
+  if (atMs !== undefined && scopeOf(summary).hasAllNamespaces) return;
+  const existing = userNamespaces(summary.metadata.namespaces).map(({ name }) => name);
+  const wanted = namespaces.length > 0 ? namespaces : existing;
+  const lacking = wanted.filter((name) => !summary.namespaces.includes(name));
+  const other = others.findLast((one) =>
+    lacking.some((name) => one.summary.namespaces.includes(name)),
+  );
+  if (other === undefined) return;
+  const elsewhere = lacking.filter((name) => other.summary.namespaces.includes(name));
+  throw badUsage(
+    `backup ${id} lacks ${namesText(elsewhere)}, which backup ${other.id} has: restore one namespace at a time with -n NAME, or choose a backup with --backup ID`,
+    { hints: [`kv backup list ${shellQuote(dir)}`] },
+  );
 }
 
 function checkParts(

@@ -93,7 +93,10 @@ async function openBackup(
   const namespaces = chooseNamespaces(found, request);
   const series = seriesOf(found, request, files);
   const chosen = series[found.series.indexOf(found.chosen)]!;
-  const losses = checkCoverage(chosen, namespaces, request);
+  const losses = [
+    ...checkCoverage(chosen, namespaces, request),
+    ...checkFilled(chosen, namespaces, request),
+  ];
   const { workers, jobs } = request.share;
   const workerBytes = chosen.logs.reduce((sum, { bytes }) => sum + bytes, 0) / workers;
   const piecesEach = Math.min(
@@ -205,7 +208,23 @@ function checkCoverage(
   throw new KvError('KV_BACKUP_DAMAGED', `${loss}: choose another backup, or add --accept-loss`);
 }
 
-/** Warns if the choice is not the whole of the newest backup, or that lacks keys. */
+/** Returns a warning about half-restored namespaces. @throws KvError unless that loss is accepted */
+function checkFilled(
+  { id }: BackupLogs,
+  namespaces: readonly Namespace[],
+  { acceptsLoss }: BackupRequest,
+): readonly string[] {
+  const names = namespaces.flatMap((one) => (unfinishedRestore(one) === undefined ? [] : one.name));
+  if (names.length === 0) return [];
+  const loss = `backup ${id} was taken during an unfinished restore of ${namesText(names)}, so keys may be missing`;
+  if (acceptsLoss) return [loss];
+  throw new KvError(
+    'KV_BACKUP_DAMAGED',
+    `${loss}: choose another backup, name the other namespaces with -n, or add --accept-loss`,
+  );
+}
+
+/** Warns if the choice is not the whole of the newest backup. */
 function choiceWarnings(
   all: readonly StoredBackup[],
   chosen: ReadableBackup,
@@ -230,11 +249,6 @@ function choiceWarnings(
     summary.namespaces.length < summary.metadata.namespaces.length
   )
     warnings.push(`backup ${chosen.id} was limited to ${summary.namespaces.join(', ')}`);
-  for (const one of summary.metadata.namespaces) {
-    const names = request.namespaces.length === 0 ? summary.namespaces : request.namespaces;
-    if (names.includes(one.name) && unfinishedRestore(one) !== undefined)
-      warnings.push(`backup ${chosen.id} was taken during an unfinished restore of ${one.name}`);
-  }
   return warnings;
 }
 

@@ -1,5 +1,6 @@
+import type { HoldRequest } from '../../core/backup/snapshot.js';
 import { badUsage } from '../../core/errors.js';
-import { hasPlainFiles, type BackupAccess } from '../../host/backup/backup-target.js';
+import { hasPlainFiles, openTarget, type BackupAccess } from '../../host/backup/backup-target.js';
 import {
   backupCalled,
   FOLDERS_AT_ONCE,
@@ -10,7 +11,9 @@ import {
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { shellQuote } from '../../stdx/shell-words.js';
 import { isDamage, type BackupLog } from '../backup-log.js';
+import { idOf } from '../by-node/cluster-id.js';
 import { chooseBackup, type ReadableBackup } from './choose-backup.js';
+import { HoldKeeper } from './hold-keeper.js';
 import { RestoreFiles } from './restore-files.js';
 
 /** The segments that a node copies at a time, so that a bucket's latency does not limit it. */
@@ -35,7 +38,29 @@ export async function findBackup(
   return chooseBackup(all, { dir, id: found?.id, namespaces: [], without }).chosen;
 }
 
-/** Lends readers of a backup's parts. It writes nothing to the backup, not even a hold. */
+interface NodeHold extends Pick<HoldRequest, 'cluster' | 'clusterId' | 'onFailure'> {
+  readonly dir: string;
+  readonly access: BackupAccess;
+  readonly node: string;
+}
+
+/** Keeps retention from a scheduled backup until one node has restored its part. */
+export async function whileHeld(
+  { id: backup, summary }: ReadableBackup,
+  { dir, access, node, onFailure, ...target }: NodeHold,
+  restore: () => Promise<void>,
+): Promise<void> {
+  const keeper = new HoldKeeper();
+  const hold = { backup, coversEarlier: false, restore: idOf(node), epoch: 0, ...target };
+  if (summary.isScheduled) await keeper.take((await openTarget(dir, access)).root, hold, onFailure);
+  await restore().catch(async (error: unknown) => {
+    await keeper.end('resumable');
+    throw error;
+  });
+  await keeper.end('over');
+}
+
+/** Lends readers of a backup's parts. */
 export async function withParts<T>(
   { parts }: ReadableBackup,
   use: (lanes: readonly (readonly BackupLog[])[]) => Promise<T>,

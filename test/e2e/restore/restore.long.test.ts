@@ -151,7 +151,7 @@ describe('three nodes that lose all disks after a backup under load', () => {
     };
     const held = await listed();
     expect(held).toMatchObject({ heldBy: [{ reason: 'unfinished-restore' }] });
-    const deletion = ['backup', 'delete', vault, held.id, '--yes', '--unless-restoring'];
+    const deletion = ['backup', 'delete', vault, held.id, '--yes'];
     expect(await fresh.command(deletion)).toMatchObject({ code: 6 });
     const { document } = await fresh.json(restore('--jobs', '2'));
     expect(await listed()).not.toHaveProperty('heldBy');

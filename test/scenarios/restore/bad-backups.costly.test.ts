@@ -4,7 +4,13 @@ import { describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import { manifestPath } from '../../../src/host/backup/layout.js';
 import { withBackup, type BackupRequest } from '../../../src/restore/io/open-backup.js';
-import { addNamespace, BackupDir, loggedCluster, READ } from '../../support/restore/backup-dir.js';
+import {
+  addNamespace,
+  BackupDir,
+  loggedCluster,
+  nowOf,
+  READ,
+} from '../../support/restore/backup-dir.js';
 
 const NODES = ['n1', 'n2', 'n3'];
 const CONTENT = { 'default/the-key': 'the-value' };
@@ -144,6 +150,22 @@ describe('choosing a backup', () => {
     for (const folder of folders)
       writeFileSync(manifestPath(folder, newer, 'manifest'), '{"kvBackup":2}\n');
     await expect(backups.open()).rejects.toMatchObject({ code: 'KV_FORMAT_UNKNOWN' });
+  });
+
+  it('is left to the user if the newest lacks a namespace that another has', async () => {
+    const cluster = await loggedCluster(1);
+    await addNamespace(cluster, 'orders');
+    const backups = new BackupDir(cluster);
+    const first = backups.take(['orders']);
+    expect((await backups.open()).id).toBe(first);
+    const [full, limited] = [backups.take(), backups.take(['orders'])];
+    for (const namespaces of [[], ['default', 'orders']])
+      await expect(backups.open({ namespaces })).rejects.toThrow(`which backup ${full} has`);
+    const requests = [{ namespaces: ['orders'] }, { namespaces: ['default'] }, { id: limited }];
+    const ids: string[] = [];
+    for (const request of [...requests, { atMs: nowOf(cluster) }])
+      ids.push((await backups.open(request)).id);
+    expect(ids).toEqual([limited, full, limited, full]);
   });
 
   it('names a wrong directory, namespace or node, and leaves no temporary files', async () => {

@@ -301,6 +301,8 @@ describe('a restore by node', () => {
     await restored.bringUp();
     const early = new BackupDir(restored);
     const again = await RestoredCluster.before(early, early.take());
+    await expect(early.open()).rejects.toThrow(/unfinished restore.*--accept-loss/);
+    expect((await early.open({ acceptsLoss: true })).warnings).toHaveLength(1);
     await expect(again.fill('n1')).rejects.toMatchObject({
       code: 'KV_RESTORE_REFUSED',
       hints: ['kv restore --help'],

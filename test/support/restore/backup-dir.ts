@@ -140,7 +140,7 @@ export class BackupDir {
   }
 
   /** Backs up every member's disk, even if its node is down. Returns the backup's id. */
-  take(): string {
+  take(only?: readonly string[]): string {
     const { metadata } = this.#cluster.view('n1');
     const id = `20260101-${String(++this.#count).padStart(6, '0')}-abcd`;
     const upToMs = nowOf(this.#cluster);
@@ -155,7 +155,7 @@ export class BackupDir {
       const bytes = segments.reduce((sum, one) => sum + one.bytes, 0);
       return { ...node, sealedAtMs: upToMs, segments: segments.length, bytes };
     });
-    const namespaces = metadata.namespaces.map(({ name }) => name);
+    const namespaces = only ?? metadata.namespaces.map(({ name }) => name);
     const summary = { id, upToMs, isScheduled: false, namespaces, parts, absent: [], metadata };
     for (const { nodeId, name, segments } of logs)
       writeFileSync(
