@@ -101,7 +101,7 @@ export function measureIncremental(members: number, segments: number): Promise<C
       count: () => undefined,
     };
     fs.mkdirSync(join(dataDir, LOG_FOLDER));
-    await files.prepare(place);
+    await files.prepare(place, { mayLink: true });
     for (const segment of older.segments)
       writeSparse(segmentPath(nodeFolder(place.dir, place), segment), '', segment.bytes);
     for (const { number, bytes } of newer.segments.slice(-Math.ceil(segments * CHANGED)))

@@ -18,7 +18,7 @@ export const ERROR_REASONS = [
   ...['missing-method', 'unknown-action', 'lacks-modes', 'lacks-limits', 'lacks-compression'],
   ...['lacks-objects', 'lacks-hosts', 'lacks-in-place', 'lacks-feed'],
   // A file was refused.
-  ...['first-row-too-large', 'damaged-segment'],
+  ...['first-row-too-large'],
 ] as const;
 
 export type ErrorReason = (typeof ERROR_REASONS)[number];

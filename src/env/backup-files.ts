@@ -62,8 +62,8 @@ export interface BackupFiles {
   newId(wallMs: number): string;
   /** Checks a new backup against this node's settings, and adds the key that they name. */
   resolve(spec: BackupSpec): Promise<BackupSpec>;
-  /** Creates the node's folder and checks that it is writable. */
-  prepare(place: BackupPlace): Promise<void>;
+  /** Creates the node's folder, and checks that it is writable and that its mount is there. */
+  prepare(place: BackupPlace, transfer: Pick<Transfer, 'mayLink'>): Promise<void>;
   /** Durably stores the manifest as an unfinished backup, which replaces earlier unfinished ones. */
   store(place: BackupPlace, manifest: Manifest, transfer: Transfer): Promise<void>;
   /** Reads a stored manifest back. */

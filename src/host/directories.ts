@@ -49,6 +49,11 @@ export async function makeDirectory(path: string, sync = syncDirectory): Promise
 export async function makePrivateDirectory(path: string, sync = syncDirectory): Promise<void> {
   if ((await stat(path).catch(() => undefined))?.isDirectory() === true) return;
   await makeDirectory(path, sync);
+  await closeToOthers(path);
+}
+
+/** Gives a directory that is open to other accounts the mode of `makePrivateDirectory`. */
+export async function closeToOthers(path: string): Promise<void> {
   const { mode } = await stat(path);
   if ((mode & OTHERS) === 0) return;
   await chmod(path, mode & ((mode & SET_GROUP_ID) === 0 ? 0o700 : 0o2770)).catch(

@@ -1,8 +1,9 @@
 import type { BackupSegment } from '../../core/backup/manifest.js';
-import { badUsage, KvError } from '../../core/errors.js';
+import { badUsage, expected, KvError } from '../../core/errors.js';
 import { addedBytesOf } from '../../host/backup/added-bytes.js';
-import { segmentFileName, segmentPath } from '../../host/backup/layout.js';
-import { listManifests, readSegmentList } from '../../host/backup/manifest-files.js';
+import type { BackupFolder } from '../../host/backup/backup-target.js';
+import { DAMAGED_SUFFIX, segmentFileName, segmentPath } from '../../host/backup/layout.js';
+import { listManifests, readSegmentList, writeBytes } from '../../host/backup/manifest-files.js';
 import {
   backupCalled,
   partsByFolder,
@@ -128,7 +129,7 @@ async function verifyPart(
   await eachAtOnce(segments, SEGMENTS_AT_ONCE, async (segment) => {
     const name = segmentFileName(segment);
     if (damage.has(name)) return;
-    damage.set(name, await verifySegment(folder.store, segmentPath(folder.name, segment), segment));
+    damage.set(name, await verifyAndMark(folder, segment));
     await advance(segment.bytes);
   });
   const damageOf = (segment: BackupSegment): string | undefined =>
@@ -140,13 +141,28 @@ async function verifyPart(
   if (!left.some((file) => file.id === id && file.stage === 'manifest')) return undefined;
   const problems = bad.slice(0, PROBLEMS_SHOWN).map((segment) => {
     const message = `${segmentPath(folder.path, segment)} ${damageOf(segment) ?? ''}`;
-    const reason = damageOf(segment) === MISSING ? undefined : 'damaged-segment';
-    return new KvError('KV_BACKUP_DAMAGED', message, { reason });
+    return new KvError('KV_BACKUP_DAMAGED', message);
   });
   if (bad.length <= PROBLEMS_SHOWN) return problems;
   const more = countOf(bad.length - PROBLEMS_SHOWN, 'more segment');
   const rest = new KvError('KV_BACKUP_DAMAGED', `${folder.path} has ${more} missing or damaged`);
   return [...problems, rest];
+}
+
+/** Returns a segment's damage, and marks the file so that no new backup reuses it. */
+async function verifyAndMark(
+  folder: BackupFolder,
+  segment: BackupSegment,
+): Promise<string | undefined> {
+  const name = segmentPath(folder.name, segment);
+  const damage = await verifySegment(folder.store, name, segment);
+  if (damage === undefined || damage === MISSING) return damage;
+  const failure = await writeBytes(folder, `${name}${DAMAGED_SUFFIX}`, new Uint8Array(0)).catch(
+    expected,
+  );
+  return failure instanceof KvError
+    ? `${damage}; move it away, or new backups reuse it (${failure.message})`
+    : `${damage}; new backups will not reuse it`;
 }
 
 export function verifiedLines(

@@ -14,7 +14,7 @@ import { formatSize } from '../../stdx/size.js';
 export default class BackupVerify extends BaseCommand {
   static override readonly summary = 'check every byte of the backups in a directory';
 
-  static override readonly description = `Checks that all nodes' parts are there, and verifies the checksum of every frame and record. Needs no cluster. Exits with 74 if a backup is damaged or incomplete. Skips expired backups, and those that are deleted while it runs.
+  static override readonly description = `Checks that all nodes' parts are there, and verifies the checksum of every frame and record. Needs no cluster. Exits with 74 if a backup is damaged or incomplete. Marks each damaged segment, so that the next backup copies it again. Skips expired backups, and those that are deleted while it runs.
 
 One command uses one core. To verify a large backup sooner, run one for each node or host with --node.`;
 
@@ -85,11 +85,5 @@ One command uses one core. To verify a large backup sooner, run one for each nod
           ...verified.flatMap((one) => verifiedLines(one, options)),
         ]),
     });
-    if (
-      verified.some(({ problems }) => problems.some(({ reason }) => reason === 'damaged-segment'))
-    )
-      await this.note(
-        'New backups would reuse a damaged segment: move it away, then back up again.',
-      );
   }
 }

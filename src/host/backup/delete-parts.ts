@@ -3,7 +3,13 @@ import { KvError } from '../../core/errors.js';
 import { trySyncDirectory } from '../directories.js';
 import { fileFailure, unlessMissing } from '../file-errors.js';
 import type { BackupFolder } from './backup-target.js';
-import { COPY_SUFFIX, manifestPath, segmentFileOf, segmentsFolder } from './layout.js';
+import {
+  COPY_SUFFIX,
+  DAMAGED_SUFFIX,
+  manifestPath,
+  segmentFileOf,
+  segmentsFolder,
+} from './layout.js';
 import { listManifests, moveManifest, readManifests, readSegmentList } from './manifest-files.js';
 import { eachFileName, listPool, type Pool } from './segment-pool.js';
 
@@ -71,6 +77,7 @@ export async function unlistedFiles(
     if (!(segments instanceof KvError))
       await eachFileName(segments ?? [], (name) => {
         names.delete(name);
+        names.delete(`${name}${DAMAGED_SUFFIX}`);
         if (file.stage === 'pending') names.delete(`${name}${COPY_SUFFIX}`);
       });
     else if (file.stage === 'manifest') return segments;

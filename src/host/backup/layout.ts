@@ -6,6 +6,8 @@ export const PRIVATE_FOLDER = 0o700;
 export const PRIVATE_FILE = 0o600;
 /** Ends the name of a segment while it is being copied. */
 export const COPY_SUFFIX = '.copying';
+/** Ends the name of an empty file, which says that the segment of that name is damaged. */
+export const DAMAGED_SUFFIX = '.damaged';
 
 /** A manifest's file extension: finished, still being written, or being deleted. */
 const STAGES = ['manifest', 'pending', 'deleting'] as const;
@@ -73,8 +75,9 @@ export function segmentPath(folder: string, segment: BackupSegment): string {
   return `${segmentsFolder(folder)}/${segmentFileName(segment)}`;
 }
 
-/** Returns the name of the segment that a file is or will be, or undefined for any other file. */
+/** Returns the name of the segment that a file is, will be or marks, or undefined for any other file. */
 export function segmentFileOf(name: string): string | undefined {
-  const final = name.endsWith(COPY_SUFFIX) ? name.slice(0, -COPY_SUFFIX.length) : name;
+  const suffix = [COPY_SUFFIX, DAMAGED_SUFFIX].find((one) => name.endsWith(one));
+  const final = suffix === undefined ? name : name.slice(0, -suffix.length);
   return /^\d+-[0-9a-f]{8}-\d+\.seg$/.test(final) ? final : undefined;
 }

@@ -454,15 +454,16 @@ export class BackupJob {
    * Tells every node to abort its part. A node that misses the request aborts by itself, once it
    * finds that the others have.
    */
-  async #abort(): Promise<void> {
-    const { id } = this;
-    await this.#forEachNode(async (one) => {
-      const { reply } = one;
-      await this.#send(one, { id, step: 'abort' }).catch((error: unknown) => {
-        this.#env.log.debug('could not abort a part of a backup', { peer: one.node.name, error });
-      });
-      one.reply = reply;
+  #abort(): Promise<void> {
+    return this.#forEachNode((one) => this.#abortPart(one));
+  }
+
+  async #abortPart(one: Participant): Promise<void> {
+    const { reply } = one;
+    await this.#send(one, { id: this.id, step: 'abort' }).catch((error: unknown) => {
+      this.#env.log.debug('could not abort a part of a backup', { peer: one.node.name, error });
     });
+    one.reply = reply;
   }
 
   /** Like `#send`, but leaves out a node that no longer has its part. */
@@ -479,6 +480,8 @@ export class BackupJob {
           .message.replace(/^\S+: /, '')
           .slice(0, CAUSE_LENGTH)})`,
       );
+      // What is left of the part would keep its node from the next backup.
+      await this.#abortPart(one);
       return false;
     }
   }

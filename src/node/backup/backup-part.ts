@@ -145,7 +145,8 @@ export class BackupPart {
   prepare(previous: BackupPart | undefined): Promise<void> {
     this.#previous = previous?.idle();
     return this.#queueStep(async () => {
-      for (const { place } of this.#destinations) await this.#env.files.prepare(place);
+      for (const { place, transfer } of this.#destinations)
+        await this.#env.files.prepare(place, transfer);
     });
   }
 

@@ -1,4 +1,5 @@
 import {
+  chmodSync,
   cpSync,
   existsSync,
   mkdirSync,
@@ -48,6 +49,7 @@ import { openLog, put } from '../../support/store/log-harness.js';
 
 const NODE = { name: 'n1', nodeId: '00000000000000a1' };
 const SCOPE = { namespaces: [], departed: [], keptFromMs: 0 };
+const LINKS = { mayLink: true };
 const contents = new Map<string, Uint8Array>();
 let segments: readonly BackupSegment[] = [];
 let metadata: ClusterMetadata;
@@ -129,7 +131,6 @@ function manifestOf(
 /** Stores a backup without committing it, and returns what happened to each segment. */
 async function store(manifest: Manifest, transfer: Partial<Transfer> = {}): Promise<string> {
   const hows: string[] = [];
-  await files.prepare(place);
   const whole: Transfer = {
     mayLink: false,
     signal: new AbortController().signal,
@@ -137,6 +138,7 @@ async function store(manifest: Manifest, transfer: Partial<Transfer> = {}): Prom
     count: (how, bytes) => bytes > 0 && hows.push(how.replace('Bytes', '')),
     ...transfer,
   };
+  await files.prepare(place, whole);
   await files.store(place, manifest, whole);
   for (const segment of await files.link(place, manifest.segments, whole))
     await files.copy(place, segment, whole);
@@ -206,6 +208,59 @@ it('copies only the segments that are new or truncated', async () => {
   expect(await verdicts()).toEqual([idOf(1), idOf(2)]);
 });
 
+function flipLastByte(path: string): void {
+  const bytes = readFileSync(path);
+  bytes[bytes.length - 1]! ^= 1;
+  writeFileSync(path, bytes);
+}
+
+describe('a segment that was found damaged', () => {
+  it('is copied again, which mends the older backups too', async () => {
+    await backUp(manifestOf(1, [1, 2]));
+    flipLastByte(pathOf(2));
+    await verdicts();
+    await deleteOwn([]);
+    expect(await backUp(manifestOf(2, [1, 2]))).toBe('reused copied');
+    expect(await verdicts()).toEqual([idOf(1), idOf(2)]);
+    expect(await backUp(manifestOf(3, [1, 2]))).toBe('reused reused');
+  });
+
+  it('makes the node give up its part if the log has the damage too', async () => {
+    await backUp(manifestOf(1, [1]), LINKS);
+    flipLastByte(pathOf(1));
+    await verdicts();
+    await expect(backUp(manifestOf(2, [1]), LINKS)).rejects.toMatchObject({
+      code: 'KV_UNAVAILABLE',
+    });
+    await deleteOwn([1, 2].map(idOf));
+    expect(readdirSync(segmentsFolder(folder))).toEqual([]);
+  });
+
+  it('fails a backup that had already reused it', async () => {
+    await backUp(manifestOf(1, [1]));
+    await store(manifestOf(2, [1]));
+    flipLastByte(pathOf(1));
+    await verdicts();
+    await expect(files.commit(place, manifestOf(2, [1]))).rejects.toThrow('found damaged');
+  });
+});
+
+it('closes a folder that was open to other accounts', async () => {
+  mkdirSync(folder, { recursive: true });
+  chmodSync(folder, 0o755);
+  await backUp(manifestOf(1, [1]), LINKS);
+  expect(statSync(folder).mode & 0o777).toBe(0o700);
+});
+
+it('creates no directory for copies inside a mount point without its mount', async () => {
+  mkdirSync(join(root, 'nfs'));
+  place = { ...place, dir: join(root, 'nfs', 'kv') };
+  await expect(store(manifestOf(1, [1]))).rejects.toThrow('nothing is mounted');
+  expect(readdirSync(join(root, 'nfs'))).toEqual([]);
+  mkdirSync(place.dir);
+  expect(await store(manifestOf(1, [1]))).toBe('copied');
+});
+
 it('does not mistake a segment with another salt for one that it has', async () => {
   await backUp(manifestOf(1, [1]));
   expect(await store({ ...manifestOf(2, []), segments: [{ ...segments[0]!, seed: 7 }] })).toBe(
@@ -227,7 +282,7 @@ it('rejects a copy that reads back differently', async () => {
 it('keeps the reserve of the data disk, and stays out of the store', async () => {
   files = filesWith({ diskReserveBytes: Number.MAX_SAFE_INTEGER });
   await expect(store(manifestOf(1, [1]))).rejects.toThrow('is on the data disk');
-  await expect(files.prepare({ ...place, dir: join(root, 'shard-0/b') })).rejects.toThrow(
+  await expect(files.prepare({ ...place, dir: join(root, 'shard-0/b') }, LINKS)).rejects.toThrow(
     "inside the node's store",
   );
 });
@@ -239,7 +294,7 @@ it.each([
 ])('refuses a directory inside the store through %s', async (_, { target, link }, dir) => {
   mkdirSync(join(root, target), { recursive: true });
   symlinkSync(join(root, target), join(root, link));
-  await expect(files.prepare({ ...place, dir: join(root, dir) })).rejects.toThrow(
+  await expect(files.prepare({ ...place, dir: join(root, dir) }, LINKS)).rejects.toThrow(
     "inside the node's store",
   );
   expect(existsSync(join(root, dir))).toBe(false);
@@ -271,7 +326,7 @@ it.each([
   const content = new SeededRandom(1).bytes(2 ** 20 + 1);
   const segment = { number: 9, seed: 1, bytes: content.length };
   writeFileSync(join(root, 'log-0', segmentName(9)), content);
-  await files.prepare(place);
+  await files.prepare(place, LINKS);
   const kept = content.slice(0, -1).with(5, content[5]! ^ flip);
   writeFileSync(`${segmentPath(folder, segment)}.copying`, kept);
   let pacedBytes = 0;
@@ -370,7 +425,7 @@ it('counts the bytes that each backup adds to the one before it, whichever that 
 
 it('names only the first of many missing segments', async () => {
   const many = Array.from({ length: 50 }, (_, number) => ({ number, seed: 1, bytes: 100 }));
-  await files.prepare(place);
+  await files.prepare(place, LINKS);
   const content = encodeManifest({ ...manifestOf(1, []), segments: many });
   writeFileSync(manifestPath(folder, idOf(1), 'manifest'), content);
   const options = { allowsPartial: false, progress: () => Promise.resolve() };

@@ -16,6 +16,7 @@ import { newKeyLine } from '../../../src/host/objects/key-file.js';
 import { SystemClock } from '../../../src/host/system-clock.js';
 import { DiskBackupFiles } from '../../../src/node/backup/io/disk-backup-files.js';
 import { withBackup, type BackupRequest } from '../../../src/restore/io/open-backup.js';
+import { whileHeld } from '../../../src/restore/io/open-parts.js';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';
 import { utf8Decode } from '../../../src/stdx/bytes.js';
 import { SPEC } from '../../support/backup/backup-cluster.js';
@@ -91,7 +92,7 @@ async function backUp() {
   const files = nodeFiles();
   const place = { ...(await files.resolve({ ...SPEC, dir })), ...part.node };
   const manifest = { summary: { ...summary, isScheduled: true }, nodeId: place.nodeId, segments };
-  await files.prepare(place);
+  await files.prepare(place, TRANSFER);
   await files.store(place, manifest, TRANSFER);
   try {
     const missing = await files.link(place, segments, TRANSFER);
@@ -187,6 +188,22 @@ describe.each(['bucket', 'directory'])('retention in a %s', (kind) => {
       source.complete();
     });
     expect(await prune(ownScope())).toEqual([ids[2]]);
+  });
+
+  it('spares the backup of a restore by node until that node has its part', async () => {
+    const [backup] = await readBackups(dir, access);
+    assert(backup?.summary !== undefined);
+    const hold = {
+      ...TARGET,
+      dir,
+      access,
+      node: 'n1',
+      onFailure: (text: string) => assert.fail(text),
+    };
+    await whileHeld({ ...backup, summary: backup.summary }, hold, async () => {
+      expect((await holders())[backup.id]).toEqual(['other']);
+    });
+    expect((await holders())[backup.id]).toBeUndefined();
   });
 
   it('spares the earlier backups too for --at, and forgets a stopped restore after a week', async () => {
@@ -336,11 +353,30 @@ describe('a backup in a bucket', () => {
     const other = await FakeS3.start();
     const place = { dir, name: 'n1', nodeId: '00000000000000a1', s3Endpoint: other.endpoint };
     const prepared = nodeFiles()
-      .prepare(place)
+      .prepare(place, TRANSFER)
       .finally(() => other.close());
     await expect(prepared).rejects.toThrow('cannot choose another');
     expect([...s3.requests, ...other.requests]).toEqual([]);
   });
+});
+
+it.each([
+  ['bucket', 0],
+  ['bucket', 1],
+  ['directory', 1],
+])('a %s with %i keys gets a damaged segment again once it is verified', async (kind, keys) => {
+  if (kind === 'directory') dir = join(root, 'backups');
+  if (keys > 0) useKeys(newKeyLine());
+  const first = await backUp();
+  const [name, content] = stored()
+    .filter(([one]) => one.endsWith('.seg'))
+    .sort((a, b) => b[1].length - a[1].length)[0]!;
+  content[content.length - 30]! ^= 1;
+  if (dir !== BUCKET) writeFileSync(name, content);
+  expect(await verdicts()).toEqual([expect.stringContaining('will not reuse it')]);
+  const second = await backUp();
+  expect(await verdicts()).toEqual([first.id, second.id]);
+  expect(stored().filter(([one]) => one.endsWith('.damaged'))).toEqual([]);
 });
 
 describe.each(['bucket', 'directory'])('an encrypted backup in a %s', (kind) => {
@@ -391,11 +427,11 @@ describe.each(['bucket', 'directory'])('an encrypted backup in a %s', (kind) => 
   it('is never plain on a node that has a key, lacks it, or had one', async () => {
     const { place } = await backUp();
     const plain = { ...place, dir: `${dir}2`, keyId: undefined };
-    await expect(nodeFiles().prepare(plain)).rejects.toThrow('this node encrypts');
+    await expect(nodeFiles().prepare(plain, TRANSFER)).rejects.toThrow('this node encrypts');
     useKeys();
-    await expect(nodeFiles().prepare(place)).rejects.toThrow('needs key');
+    await expect(nodeFiles().prepare(place, TRANSFER)).rejects.toThrow('needs key');
     const stranger = { ...plain, dir, nodeId: '00000000000000b2' };
-    await expect(nodeFiles().prepare(stranger)).rejects.toThrow('takes no plain ones');
+    await expect(nodeFiles().prepare(stranger, TRANSFER)).rejects.toThrow('takes no plain ones');
   });
 });
 

@@ -1,4 +1,5 @@
 import { describe, beforeEach, expect, it } from 'vitest';
+import { KvError } from '../../../src/core/errors.js';
 import { DATA_KEYS } from '../../../src/core/version/data-key.js';
 import { restoredCluster } from '../../../src/restore/by-node/restored-cluster.js';
 import { createNamespace, NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
@@ -112,6 +113,19 @@ describe('a backup of three nodes', () => {
     expect((await backUp(cluster, 'n2')).error?.message).toMatch(
       /^n2 is recovering from data loss, n3 /,
     );
+  });
+
+  it.each([
+    [['n3'], 'done'],
+    [['n1', 'n2', 'n3'], 'failed'],
+  ])('can be repeated at once after %j lost their parts', async (names, state) => {
+    mount.onCopy = async (node) => {
+      if (names.includes(node)) throw new KvError('KV_UNAVAILABLE', 'the log is damaged');
+    };
+    expect((await backUp(cluster, 'n1')).state).toBe(state);
+    expect(mount.pending.size).toBe(0);
+    mount.onCopy = undefined;
+    expect(await backUp(cluster, 'n1')).toMatchObject({ state: 'done', absent: [] });
   });
 
   it('leaves nothing when one disk is full', async () => {

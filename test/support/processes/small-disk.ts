@@ -58,8 +58,12 @@ export class SmallDisk {
   }
 
   resize(bytes: number): void {
-    const remount = ['mount', '--options-mode', 'ignore', '-o', `remount,size=${bytes}`, this.dir];
-    execFileSync('nsenter', [...this.#entering(), ...remount]);
+    this.run(['mount', '--options-mode', 'ignore', '-o', `remount,size=${bytes}`, this.dir]);
+  }
+
+  /** Runs a program, such as `mount`, where it sees the disk. */
+  run(command: readonly string[]): void {
+    execFileSync('nsenter', [...this.#entering(), ...command]);
   }
 
   #entering(): readonly string[] {

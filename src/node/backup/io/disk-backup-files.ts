@@ -23,6 +23,7 @@ import {
 import { deleteParts, unlistedFiles } from '../../../host/backup/delete-parts.js';
 import { noteBackupDir } from '../../../host/backup/known-dirs.js';
 import {
+  DAMAGED_SUFFIX,
   draftPath,
   manifestPath,
   nodeFolder,
@@ -44,17 +45,26 @@ import {
 } from '../../../host/backup/manifest-files.js';
 import { largestReserve, noteReserve } from '../../../host/backup/reserve-note.js';
 import { eachFileName, listPool } from '../../../host/backup/segment-pool.js';
-import { makeDirectory, makePrivateDirectory, syncDirectory } from '../../../host/directories.js';
+import {
+  closeToOthers,
+  makeDirectory,
+  makePrivateDirectory,
+  syncDirectory,
+} from '../../../host/directories.js';
 import { fileFailure, unlessMissing } from '../../../host/file-errors.js';
+import { DirectoryStore } from '../../../host/objects/directory-store.js';
 import { readKeyFile } from '../../../host/objects/key-file.js';
 import { nextTurn } from '../../../host/turn.js';
 import { volumeOf } from '../../../host/volume.js';
+import { verifySegment } from '../../../restore/io/verify-segment.js';
 import { errorCode } from '../../../stdx/as-error.js';
 import { toHex } from '../../../stdx/bytes.js';
 import { formatSize } from '../../../stdx/size.js';
 import { LOG_FOLDER, LOG_LIMITS, segmentName } from '../../../store/api/format.js';
 import { copySegment } from './copy-segment.js';
+import { DataDiskWatch } from './data-disk-watch.js';
 import { isInsideStore } from './inside-store.js';
+import { checkMount, refuseBareMountPoint } from './mount-check.js';
 import { pruneBackups } from './prune-backups.js';
 import { uploadSegment } from './upload-segment.js';
 
@@ -64,6 +74,8 @@ const NOT_LINKABLE = ['EXDEV', 'EPERM', 'EMLINK', 'ENOTSUP', 'ENOSYS', 'EEXIST']
 const DELETION_MS = { directory: 60_000, bucket: 300_000 };
 const DELETION_POLL_MS = 500;
 const SEGMENTS_PER_TURN = 1024;
+/** Two measurements of one busy disk's free space may differ by this much. */
+const SAME_SPACE_BYTES = 1024 * 1024;
 
 interface DiskParts extends BackupAccess, Pick<NodeEnv, 'clock' | 'random'> {
   readonly dataDir: string;
@@ -80,6 +92,9 @@ export class DiskBackupFiles implements BackupFiles {
    * file again.
    */
   readonly #targets = new WeakMap<BackupPlace, BackupTarget>();
+  readonly #watches = new WeakMap<BackupPlace, DataDiskWatch>();
+  /** The paths of the marked segments that `link` has left to `copy`. */
+  readonly #damaged = new Set<string>();
 
   constructor(parts: DiskParts) {
     this.#parts = parts;
@@ -101,12 +116,12 @@ export class DiskBackupFiles implements BackupFiles {
     return { ...spec, keyId: keys[0]?.id };
   }
 
-  async prepare(place: BackupPlace): Promise<void> {
+  async prepare(place: BackupPlace, { mayLink }: Pick<Transfer, 'mayLink'>): Promise<void> {
     await this.#withFolder(place, async (folder, target) => {
       if (folder.isDirectory) {
-        await this.#prepareDirectory(place.dir, folder.path);
-        const isOnDataDisk = await this.#isOnDataDisk(folder);
-        await noteReserve(folder.path, isOnDataDisk ? this.#parts.diskReserveBytes : undefined);
+        await this.#prepareDirectory(place.dir, folder.path, mayLink);
+        const isShared = await this.#sharesSpace(folder);
+        await noteReserve(folder.path, isShared ? this.#parts.diskReserveBytes : undefined);
       } else {
         // Write and remove an empty object, so that missing rights fail the backup before it
         // copies.
@@ -160,7 +175,12 @@ export class DiskBackupFiles implements BackupFiles {
           hasPlainFiles(folder)
             ? await isUsable(paths, segment.bytes, transfer.mayLink)
             : (present.get(name) ?? (await sizeOf(folder, segment))) === segment.bytes;
-        if (present.has(name) && (await isWhole())) transfer.count('reusedBytes', segment.bytes);
+        if (present.has(`${name}${DAMAGED_SUFFIX}`)) {
+          await this.#checkOriginal(segment, paths, transfer);
+          this.#damaged.add(paths.target);
+          missing.push(segment);
+        } else if (present.has(name) && (await isWhole()))
+          transfer.count('reusedBytes', segment.bytes);
         else if (mayLink && (await tryLink(paths, segment.bytes)))
           transfer.count('linkedBytes', segment.bytes);
         else missing.push(segment);
@@ -179,18 +199,20 @@ export class DiskBackupFiles implements BackupFiles {
     });
     await this.#withFolder(place, async (folder) => {
       const isOnDataDisk = await this.#isOnDataDisk(folder);
-      const transfer = await this.#aboveReserve(folder, bytes, given);
+      const transfer = await this.#aboveReserve({ place, folder, bytes }, given);
       if (hasPlainFiles(folder)) {
         await copySegment({ source, target: segmentPath(folder.path, segment), bytes }, transfer);
         await syncDirectory(segmentsFolder(folder.path));
       } else await uploadSegment({ source, folder, segment, isOnDataDisk }, transfer);
+      if (this.#damaged.delete(segmentPath(folder.path, segment)))
+        await folder.store.remove([`${segmentPath(folder.name, segment)}${DAMAGED_SUFFIX}`]);
     });
   }
 
   async commit(place: BackupPlace, manifest: Manifest): Promise<void> {
     const { id, parts } = manifest.summary;
     await this.#withFolder(place, async (folder) => {
-      await checkNotDeleted(folder, manifest);
+      await checkWhole(folder, manifest);
       const gone = deletedConcurrently(manifestPath(folder.path, id, 'pending'));
       const own = (await readManifests(folder)).filter((file) => file.id === id);
       const file = own.find(({ stage }) => stage === 'pending') ?? own[0];
@@ -199,7 +221,7 @@ export class DiskBackupFiles implements BackupFiles {
         await writeManifest(folder, manifest, file.stage);
       if (file.stage === 'pending' && !(await moveManifest(file, 'manifest'))) throw gone;
       // A move in a bucket is not atomic, so a deletion may have missed the new name.
-      await (folder.isDirectory ? syncDirectory(folder.path) : checkNotDeleted(folder, manifest));
+      await (folder.isDirectory ? syncDirectory(folder.path) : checkWhole(folder, manifest));
     });
   }
 
@@ -210,7 +232,8 @@ export class DiskBackupFiles implements BackupFiles {
   ): Promise<void> {
     await this.#withFolder(place, async (folder) => {
       await moveManifest({ folder, id, stage: 'manifest' }, 'pending');
-      if (!(await this.#isWorthKeeping(folder, id, mayLink && hasPlainFiles(folder))))
+      const isFilling = this.#watches.get(place)?.isFilling === true;
+      if (isFilling || !(await this.#isWorthKeeping(folder, id, mayLink && hasPlainFiles(folder))))
         await deleteParts(folder, [id]);
       else if (folder.isDirectory) await syncDirectory(folder.path);
     });
@@ -265,15 +288,18 @@ export class DiskBackupFiles implements BackupFiles {
         throw refusal(`${place.dir} holds encrypted backups, so it takes no plain ones`);
   }
 
-  async #prepareDirectory(dir: string, folder: string): Promise<void> {
+  async #prepareDirectory(dir: string, folder: string, mayLink: boolean): Promise<void> {
     for (const path of [dir, segmentsFolder(folder)])
       if (await isInsideStore(path, this.#parts.dataDir))
         throw badUsage(`${path} is inside the node's store: choose another directory`);
+    if (!mayLink) await refuseBareMountPoint(dir, this.#parts);
+    await checkMount(dir, this.#parts.dataDir);
     await makePrivateDirectory(dir);
     // A hard link has the mode of its original, so the folder is what keeps other users out.
     await mkdir(folder, PRIVATE_FOLDER).catch((error: unknown) => {
       if (errorCode(error) !== 'EEXIST') throw error;
     });
+    await closeToOthers(folder);
     await syncDirectory(dir);
     await makeDirectory(segmentsFolder(folder));
     await access(folder, constants.W_OK);
@@ -315,6 +341,33 @@ export class DiskBackupFiles implements BackupFiles {
     return join(this.#parts.dataDir, LOG_FOLDER, segmentName(number));
   }
 
+  /**
+   * Gives up the part if a damaged segment cannot be replaced, because the log has the damage too.
+   * @throws KvError KV_UNAVAILABLE
+   */
+  async #checkOriginal(segment: BackupSegment, paths: Paths, { count }: Transfer): Promise<void> {
+    const damage = await verifySegment(new DirectoryStore(''), paths.source, segment);
+    // Counting nothing still shows the driver that this node has not hung.
+    count('reusedBytes', 0);
+    if (damage === undefined) return;
+    throw new KvError(
+      'KV_UNAVAILABLE',
+      `segment ${segment.number} of its log ${damage}: run kv compact, or to back it up as it is, delete ${paths.target}${DAMAGED_SUFFIX}`,
+    );
+  }
+
+  async #dataFreeBytes(): Promise<number> {
+    return (await volumeOf(join(this.#parts.dataDir, LOG_FOLDER))).freeBytes;
+  }
+
+  /** The subvolumes of one pool have their own device numbers, but report the same free space. */
+  async #sharesSpace(folder: BackupFolder): Promise<boolean> {
+    if (!folder.isDirectory) return false;
+    if (await this.#isOnDataDisk(folder)) return true;
+    const [own, { freeBytes }] = await Promise.all([this.#dataFreeBytes(), volumeOf(folder.path)]);
+    return Math.abs(own - freeBytes) < SAME_SPACE_BYTES;
+  }
+
   async #isOnDataDisk({ isDirectory, path }: BackupFolder): Promise<boolean> {
     if (!isDirectory) return false;
     return (await stat(path)).dev === (await stat(join(this.#parts.dataDir, LOG_FOLDER))).dev;
@@ -326,7 +379,7 @@ export class DiskBackupFiles implements BackupFiles {
    * another node's data disk, nothing is kept.
    */
   async #isWorthKeeping(folder: BackupFolder, id: string, mayLink: boolean): Promise<boolean> {
-    if (await this.#isOnDataDisk(folder)) {
+    if (await this.#sharesSpace(folder)) {
       const spareBytes = (await volumeOf(folder.path)).freeBytes - this.#parts.diskReserveBytes;
       if (mayLink || spareBytes < LOG_LIMITS.segmentBytes.max) return false;
     } else if ((await this.#reserveOf(folder)) !== undefined) return false;
@@ -338,7 +391,7 @@ export class DiskBackupFiles implements BackupFiles {
   async #reserveOf(folder: BackupFolder): Promise<number | undefined> {
     if (!folder.isDirectory) return undefined;
     const noted = await largestReserve(dirname(folder.path));
-    if (!(await this.#isOnDataDisk(folder))) return noted;
+    if (!(await this.#sharesSpace(folder))) return noted;
     return Math.max(this.#parts.diskReserveBytes, noted ?? 0);
   }
 
@@ -346,42 +399,53 @@ export class DiskBackupFiles implements BackupFiles {
    * A copy on a data disk must not make its node reject writes. Others may copy there too, so the
    * returned transfer checks again after each step.
    */
-  async #aboveReserve(folder: BackupFolder, bytes: number, transfer: Transfer): Promise<Transfer> {
+  async #aboveReserve(
+    { place, folder, bytes }: { place: BackupPlace; folder: BackupFolder; bytes: number },
+    transfer: Transfer,
+  ): Promise<Transfer> {
+    if (!folder.isDirectory) return transfer;
     const reserveBytes = await this.#reserveOf(folder);
-    if (reserveBytes === undefined) return transfer;
-    const check = async (comingBytes: number): Promise<void> => {
-      const { freeBytes } = await volumeOf(folder.path);
-      if (freeBytes - comingBytes >= reserveBytes) return;
-      throw new KvError(
+    const watch = this.#watches.get(place) ?? new DataDiskWatch(this.#parts.diskReserveBytes);
+    this.#watches.set(place, watch);
+    const full = (freeBytes: number): KvError =>
+      new KvError(
         'KV_IO_FAILED',
         `${folder.path} is on the data disk of a node, which has only ${formatSize(freeBytes)} free: copy to another disk`,
       );
+    const check = async (copiedBytes: number, comingBytes: number): Promise<void> => {
+      if (reserveBytes !== undefined) {
+        const freeBytes = watch.leftOf(copiedBytes, (await volumeOf(folder.path)).freeBytes);
+        if (freeBytes - comingBytes < reserveBytes) throw full(freeBytes);
+      }
+      const ownBytes = await this.#dataFreeBytes();
+      watch.note(copiedBytes, ownBytes);
+      if (watch.isFilling) throw full(ownBytes);
     };
-    await check(bytes);
+    await check(0, bytes);
     return {
       ...transfer,
       paced: async (stepBytes, step, usesDisk) => {
         await transfer.paced(stepBytes, step, usesDisk);
-        if (stepBytes > 0) await check(0);
+        if (stepBytes > 0) await check(stepBytes, 0);
       },
     };
   }
 }
 
 /**
- * Fails if a deletion has touched this backup. A deletion keeps its `deleting` manifest until the
+ * Fails if a deletion has touched this backup, or a segment is marked as damaged. A deletion keeps its `deleting` manifest until the
  * segments are gone, so either that manifest or a missing segment reveals it.
  */
-async function checkNotDeleted(
-  folder: BackupFolder,
-  { summary, segments }: Manifest,
-): Promise<void> {
+async function checkWhole(folder: BackupFolder, { summary, segments }: Manifest): Promise<void> {
   for (const { id, stage } of await listManifests(folder))
     if (id === summary.id && stage === 'deleting')
       throw deletedConcurrently(manifestPath(folder.path, id, 'pending'));
   const present = await listPool(folder);
   await eachFileName(segments, (name) => {
-    if (!present.has(name)) throw deletedConcurrently(`${segmentsFolder(folder.path)}/${name}`);
+    const path = `${segmentsFolder(folder.path)}/${name}`;
+    if (!present.has(name)) throw deletedConcurrently(path);
+    if (present.has(`${name}${DAMAGED_SUFFIX}`))
+      throw new KvError('KV_IO_FAILED', `${path} was found damaged during the backup; try again`);
   });
 }
 
