@@ -321,11 +321,13 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"order","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.BackupOrder","oneofIndex":0,"jsonName":"order","proto3Optional":true},
             {"name":"id","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":1,"jsonName":"id","proto3Optional":true},
             {"name":"schedule","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.BackupSchedule","oneofIndex":2,"jsonName":"schedule","proto3Optional":true},
+            {"name":"with_other_data","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":3,"jsonName":"withOtherData","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_order"},
             {"name":"_id"},
             {"name":"_schedule"},
+            {"name":"_with_other_data"},
           ],
         },
         {
@@ -334,11 +336,22 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"job","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.BackupJob","oneofIndex":0,"jsonName":"job","proto3Optional":true},
             {"name":"scheduled","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.ScheduledBackups","oneofIndex":1,"jsonName":"scheduled","proto3Optional":true},
             {"name":"running","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.RunningBackup","oneofIndex":2,"jsonName":"running","proto3Optional":true},
+            {"name":"latest","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.LatestSchedule","oneofIndex":3,"jsonName":"latest","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_job"},
             {"name":"_scheduled"},
             {"name":"_running"},
+            {"name":"_latest"},
+          ],
+        },
+        {
+          name: "LatestSchedule",
+          field: [
+            {"name":"schedule","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.BackupSchedule","oneofIndex":0,"jsonName":"schedule","proto3Optional":true},
+          ],
+          oneofDecl: [
+            {"name":"_schedule"},
           ],
         },
         {

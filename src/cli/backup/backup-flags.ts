@@ -5,6 +5,7 @@ import {
   checkBackupSpec,
   isBucket,
   refuseCredentials,
+  refuseOtherData,
   usesBucket,
   type BackupSpec,
 } from '../../core/backup/backup-spec.js';
@@ -66,9 +67,12 @@ export const SPEC_FLAGS = {
   namespace: Flags.string({
     char: 'n',
     helpValue: 'NAME',
-    summary: 'cover only this namespace; repeat for several [default: all]',
+    summary: 'need and restore only this namespace; repeat for several [default: all]',
     multiple: true,
     multipleNonGreedy: true,
+  }),
+  'with-other-data': Flags.boolean({
+    summary: 'with -n: accept that the files hold the data of the other namespaces too',
   }),
   rate: Flags.custom<number>({
     helpValue: 'SIZE',
@@ -81,18 +85,23 @@ export const SPEC_FLAGS = {
   })(),
 };
 
-/** @throws KvError KV_USAGE */
+/**
+ * @param former gives the value of each flag that is left out
+ * @throws KvError KV_USAGE
+ */
 export function specOf(
   dir: string,
   flags: Partial<Interfaces.InferredFlags<typeof SPEC_FLAGS>>,
+  former: Partial<BackupSpec> = {},
 ): BackupSpec {
   const spec = {
     dir: nodePath(dir),
-    to: flags.to === undefined ? undefined : nodePath(flags.to),
-    namespaces: [...new Set(flags.namespace)],
-    bytesPerSecond: flags.rate ?? BACKUP_LIMITS.bytesPerSecond.default,
+    to: flags.to === undefined ? former.to : nodePath(flags.to),
+    namespaces: [...new Set(flags.namespace ?? former.namespaces)],
+    bytesPerSecond: flags.rate ?? former.bytesPerSecond ?? BACKUP_LIMITS.bytesPerSecond.default,
   };
   checkBackupSpec(spec);
+  if (flags.namespace !== undefined) refuseOtherData(spec, flags['with-other-data']);
   return usesBucket(spec) ? { s3Endpoint: flags['s3-endpoint'], ...spec } : spec;
 }
 

@@ -65,7 +65,9 @@ function partLines({ parts, order }: BackupJobView, options: RenderOptions): rea
 function placeLines({ dir, to, namespaces, keyId }: BackupSpec): readonly string[] {
   const where = (path: string): string => (isBucket(path) ? path : `${path} on each node`);
   return [
-    ...(namespaces.length === 0 ? [] : [`  only   ${namespaces.join(', ')}`]),
+    ...(namespaces.length === 0
+      ? []
+      : [`  only   ${namespaces.join(', ')} can be restored, but the files hold all namespaces`]),
     `  in     ${where(dir)}`,
     ...(to === undefined ? [] : [`  copy   ${where(to)}`]),
     ...(keyId === undefined ? [] : [`  key    ${keyId} encrypts it`]),

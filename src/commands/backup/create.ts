@@ -19,6 +19,8 @@ export default class BackupCreate extends ClientCommand {
 
 Links share a disk with the data, so use --to for a copy that survives the disk. Segments that an earlier backup put there are not copied again.
 
+The files hold the data of all namespaces. -n only lets a backup go on while the other namespaces lack replicas, and needs --with-other-data.
+
 Nodes upload to S3 with their own credentials. If they have a --backup-key-file, they encrypt everything and link nothing.
 
 Ctrl-C detaches; the backup continues. It also continues when nodes restart.`;
@@ -58,7 +60,11 @@ Ctrl-C detaches; the backup continues. It also continues when nodes restart.`;
       outcome = ['the backup continues', ...adviceLines(['kv job list'], this.noteOptions)].join(
         '\n',
       );
-      const { job: started } = await call({ action: 'create', order: spec });
+      const { job: started } = await call({
+        action: 'create',
+        order: spec,
+        withOtherData: flags['with-other-data'],
+      });
       assert(started !== undefined, 'a node returns the backup that it starts');
       const watch = { command: this, flags, client, signal };
       const ended = flags.detach
@@ -81,8 +87,6 @@ Ctrl-C detaches; the backup continues. It also continues when nodes restart.`;
             : jobLines(job, options),
         ),
     });
-    if (spec.namespaces.length > 0)
-      await this.note('Segments mix namespaces, so the files also hold the data of all others.');
     const isOnDataDisk = spec.to === undefined && job.parts.some((part) => part.linkedBytes > 0);
     if (isOnDataDisk && !this.wantsJson)
       await this.note('Links share a disk with the data: add --to DIR to keep a copy on another.');

@@ -1,10 +1,9 @@
-import { basename } from 'node:path';
-import { Flags, type Interfaces } from '@oclif/core';
+import { Flags } from '@oclif/core';
 import { viewerBackupCaller } from '../../cli/backup/backup-calls.js';
-import { nodeDirArg, SPEC_FLAGS, specOf, timeOfDayFlag } from '../../cli/backup/backup-flags.js';
+import { nodeDirArg } from '../../cli/backup/backup-flags.js';
 import { scheduleLines } from '../../cli/backup/render-backup.js';
+import { SCHEDULE_FLAGS, scheduleOf, setsSchedule } from '../../cli/backup/schedule-flags.js';
 import { ClientCommand } from '../../cli/client-command.js';
-import { durationFlag } from '../../cli/flags.js';
 import { adviceLines, document } from '../../cli/output/lines.js';
 import {
   changeLines,
@@ -12,38 +11,25 @@ import {
   LOSS_FLAGS,
   type SettingTexts,
 } from '../../cli/setting-change.js';
-import { BACKUP_LIMITS } from '../../core/backup/backup-spec.js';
-import type { BackupCall } from '../../core/backup/backup-views.js';
-import { checkSchedule, type BackupSchedule as Schedule } from '../../core/backup/schedule.js';
+import type { BackupSchedule as Schedule } from '../../core/backup/schedule.js';
 import { badUsage } from '../../core/errors.js';
 import { exactDuration } from '../../stdx/duration.js';
 import { exactSize } from '../../stdx/size.js';
-
-const FLAGS = {
-  every: durationFlag({ summary: 'time between backups, such as 6h or 1d' }),
-  at: timeOfDayFlag({
-    summary: 'time of day, in UTC, that the backups align with [default: 00:00]',
-  }),
-  keep: Flags.integer({
-    helpValue: 'COUNT',
-    summary: `scheduled backups to keep [default: ${BACKUP_LIMITS.keep.default}, or the current number if higher]`,
-  }),
-  ...SPEC_FLAGS,
-  off: Flags.boolean({ summary: 'stop scheduled backups, and keep the existing ones' }),
-  ...LOSS_FLAGS,
-};
 
 /** Shows or sets the backup schedule. */
 export default class BackupSchedule extends ClientCommand {
   static override readonly summary = 'show or set the backup schedule and its retention';
 
-  static override readonly description = `The schedule is a cluster setting, and each run is like \`kv backup create\`. Setting it replaces the whole schedule and starts a backup at once. Older scheduled backups are deleted only after a new one succeeds; manual backups are never deleted. If the new schedule keeps fewer backups, or covers less time, the command warns.
+  static override readonly description = `The schedule is a cluster setting, and each run is like \`kv backup create\`. A new schedule, or a new directory, starts a backup at once. Older scheduled backups are deleted only after a new one succeeds; manual backups are never deleted.
+
+Whatever you leave out keeps its value, also after --off. A shorter --every needs --keep, because the same number of backups then covers less time.
 
 Without arguments, prints the schedule.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> /mnt/nfs/kv --every 1d --at 02:30 --keep 14',
     '<%= config.bin %> <%= command.id %>',
+    '<%= config.bin %> <%= command.id %> --at 04:00',
     '<%= config.bin %> <%= command.id %> --off',
   ];
 
@@ -51,39 +37,39 @@ Without arguments, prints the schedule.`;
     dir: nodeDirArg({ description: 'directory on each node, or s3://BUCKET/PREFIX' }),
   };
 
-  static override readonly flags = FLAGS;
+  static override readonly flags = {
+    ...SCHEDULE_FLAGS,
+    off: Flags.boolean({ summary: 'stop scheduled backups, and keep the existing ones' }),
+    ...LOSS_FLAGS,
+  };
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(BackupSchedule);
-    let call = callOf(args.dir, flags);
-    const { cluster, viewedFrom, scheduled, before } = await this.withClient(
+    const isSetting = setsSchedule(args.dir, flags);
+    if (isSetting && flags.off) throw badUsage('--off takes no directory or other settings');
+    const { cluster, viewedFrom, scheduled, before, latest } = await this.withClient(
       flags,
       async (client) => {
         const status = await client.status();
         const send = await viewerBackupCaller(client, status);
         const shown = await send({ action: 'status' });
-        const former = shown.scheduled?.schedule;
-        if (call.action === 'schedule' && flags.keep === undefined) {
-          // A forgotten --keep must not delete backups.
-          const keep = former?.keep ?? 0;
-          if (keep > call.schedule.keep) {
-            call = { action: 'schedule', schedule: { ...call.schedule, keep } };
-            await this.note(`still keeping ${keep} backups; to delete older ones, lower --keep`);
-          }
-        }
-        if (call.action === 'schedule' && former !== undefined)
-          await warnOfLosses(this, scheduleLosses(former, call.schedule), flags);
-        return {
-          before: former,
-          ...status,
-          ...(call.action === 'status' ? shown : await send(call)),
-        };
+        const current = shown.scheduled?.schedule;
+        const known = current === undefined ? shown.latest : { schedule: current };
+        const found = { ...status, before: current, latest: known };
+        if (!isSetting)
+          return { ...found, ...(flags.off ? await send({ action: 'unschedule' }) : shown) };
+        const schedule = scheduleOf(args.dir, flags, known);
+        if (known?.schedule !== undefined)
+          await warnOfLosses(this, scheduleLosses(known.schedule, schedule), flags);
+        // `scheduleOf` has checked any new -n.
+        return { ...found, ...(await send({ action: 'schedule', schedule, withOtherData: true })) };
       },
     );
-    const previous = call.action === 'status' ? undefined : { schedule: before ?? null };
+    const previous = isSetting || flags.off ? { schedule: before ?? null } : undefined;
     const lines = previous ? formerLines(before, scheduled?.schedule) : [];
-    const advice = call.action === 'schedule' ? ['kv backup status'] : [];
-    if (call.action === 'status' && scheduled === undefined) advice.push('kv help backup schedule');
+    const advice = isSetting ? ['kv backup status'] : [];
+    if (scheduled === undefined)
+      advice.push(latest?.schedule ? 'kv backup schedule --on' : 'kv help backup schedule');
     await this.print({
       cluster,
       viewedFrom,
@@ -126,27 +112,4 @@ function scheduleLosses(before: Schedule, after: Schedule): readonly string[] {
   return [
     `changing ${flagsOf(before)} to ${flagsOf(after)} deletes all scheduled backups but the newest ${after.keep}, which will cover ${exactDuration(after.keep * after.everyMs)}`,
   ];
-}
-
-/** @throws KvError KV_USAGE */
-function callOf(
-  dir: string | undefined,
-  flags: Interfaces.InferredFlags<typeof FLAGS>,
-): BackupCall {
-  const { every: everyMs, at, keep, off, to, namespace, rate } = flags;
-  if ([dir, everyMs, at, keep, to, namespace, rate].every((value) => value === undefined))
-    return { action: off ? 'unschedule' : 'status' };
-  if (off) throw badUsage('--off takes no directory or other settings');
-  if (dir === undefined || everyMs === undefined) {
-    const stop = basename(dir ?? '') === 'off' ? '; to stop it, use --off' : '';
-    throw badUsage(`a schedule needs a directory and --every, such as --every 1d${stop}`);
-  }
-  const schedule = {
-    order: specOf(dir, flags),
-    everyMs,
-    offsetMs: (at ?? 0) % everyMs,
-    keep: keep ?? BACKUP_LIMITS.keep.default,
-  };
-  checkSchedule(schedule);
-  return { action: 'schedule', schedule };
 }

@@ -17,7 +17,7 @@ export interface BackupSpec {
   readonly dir: string;
   /** Receives copies as well. */
   readonly to?: string | undefined;
-  /** Empty for all namespaces. */
+  /** Those that can be restored; empty for all. The files always hold the data of all. */
   readonly namespaces: readonly string[];
   readonly bytesPerSecond: number;
   /** If set, a node refuses the backup unless its own S3 endpoint is the same. */
@@ -51,6 +51,18 @@ export function checkBackupSpec(spec: BackupSpec): void {
   const { min, max } = BACKUP_LIMITS.bytesPerSecond;
   if (!Number.isInteger(bytesPerSecond) || bytesPerSecond < min || bytesPerSecond > max)
     throw badUsage(`--rate must be ${formatSize(min)} to ${formatSize(max)} per second`);
+}
+
+/**
+ * Refuses a backup of some namespaces unless the caller accepts that it holds the others' data too.
+ * @throws KvError KV_USAGE
+ */
+export function refuseOtherData({ namespaces }: BackupSpec, isAccepted: boolean | undefined): void {
+  if (namespaces.length === 0 || isAccepted === true) return;
+  throw badUsage(
+    "a backup's files hold the data of all namespaces, whatever -n names: leave out -n, use kv export for one namespace alone, or add --with-other-data",
+    { hints: [`kv export -n ${namespaces[0]} -o FILE`] },
+  );
 }
 
 /**

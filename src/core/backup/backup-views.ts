@@ -3,13 +3,25 @@ import type { BackupSpec } from './backup-spec.js';
 import type { BackupSchedule, LastBackup } from './schedule.js';
 
 export type BackupCall =
-  | { readonly action: 'create'; readonly order: BackupSpec }
+  | { readonly action: 'create'; readonly order: BackupSpec; readonly withOtherData?: boolean }
   /** Without an id, these apply to the latest backup that the receiving node drove. */
   | { readonly action: 'status' | 'cancel'; readonly id?: string | undefined }
-  | { readonly action: 'schedule'; readonly schedule: BackupSchedule }
+  | {
+      readonly action: 'schedule';
+      readonly schedule: BackupSchedule;
+      readonly withOtherData?: boolean;
+    }
   | { readonly action: 'unschedule' };
 
+/** What a node knows of the schedule that was set last, even if that is off now. */
+export interface LatestSchedule {
+  /** Undefined if there has never been one. */
+  readonly schedule?: BackupSchedule | undefined;
+}
+
 export interface BackupResult {
+  /** Undefined if the node's metadata log does not reach back far enough to tell. */
+  readonly latest?: LatestSchedule | undefined;
   readonly job?: BackupJobView | undefined;
   /** The backup in which the node has an unfinished part, and the node that last drove it. */
   readonly running?: { readonly id: string; readonly driver: string } | undefined;

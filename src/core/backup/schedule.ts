@@ -98,6 +98,22 @@ export function dueAfter({ everyMs, offsetMs }: BackupSchedule, nowMs: number): 
   return (Math.floor((nowMs - offsetMs) / everyMs) + 1) * everyMs + offsetMs;
 }
 
+/**
+ * Returns when a new schedule's first backup is due. A change of its times, rate or retention starts
+ * no extra backup, because that would push an older one out.
+ */
+export function firstDueMs(
+  state: ScheduleState | undefined,
+  schedule: BackupSchedule,
+  nowMs: number,
+): number {
+  const targetOf = ({ order: { dir, to, namespaces } }: BackupSchedule): string =>
+    JSON.stringify([dir, to, namespaces]);
+  if (state?.last === undefined || state.dueMs <= nowMs) return nowMs;
+  if (targetOf(state.schedule) !== targetOf(schedule)) return nowMs;
+  return Math.max(nowMs, dueAfter(schedule, state.last.upToMs));
+}
+
 /** Returns when the next attempt starts. The wait doubles with each failure. */
 export function nextAttemptMs({ schedule, dueMs, failure }: ScheduleState): number {
   if (failure === undefined) return dueMs;

@@ -1,6 +1,6 @@
 import { checkBackupSpec, type BackupSpec } from '../../core/backup/backup-spec.js';
 import type { BackupResult, BackupCall, BackupJobView } from '../../core/backup/backup-views.js';
-import { checkSchedule, type BackupSchedule } from '../../core/backup/schedule.js';
+import { checkSchedule, firstDueMs, type BackupSchedule } from '../../core/backup/schedule.js';
 import { KvError } from '../../core/errors.js';
 import { waitsForUpgrade } from '../../core/features.js';
 import { canonicalJson } from '../../core/metadata/canonical-json.js';
@@ -30,7 +30,7 @@ import {
 } from './part-messages.js';
 import { PartRecordFile, type StartNote } from './part-record.js';
 import { PartServer, stillRunning, type PartServerEnv } from './part-server.js';
-import { scheduleView } from './schedule-status.js';
+import { latestSchedule, scheduleView } from './schedule-status.js';
 
 /** The deadline of one step, which is shorter than a part's lease. */
 const STEP_MS = 20_000;
@@ -138,7 +138,8 @@ export class BackupService {
     const part = this.#parts.running;
     const driver = metadata.members.find(({ nodeId }) => nodeId === part?.driver)?.name ?? '';
     const running = part && { id: part.id, driver };
-    return { job: job?.view(), running, scheduled: scheduleView(metadata, clock.wallMs()) };
+    const latest = latestSchedule(this.#env.metadataLog());
+    return { job: job?.view(), running, latest, scheduled: scheduleView(metadata, clock.wallMs()) };
   }
 
   /** Returns the backup that this node drives now, if any. */
@@ -166,7 +167,9 @@ export class BackupService {
           return undefined;
         for (const name of schedule?.order.namespaces ?? [])
           namespaceNamed(metadata.namespaces, name);
-        return { kind: 'schedule-backups', schedule, dueMs: this.#env.clock.wallMs() };
+        const nowMs = this.#env.clock.wallMs();
+        const dueMs = schedule ? firstDueMs(metadata.backup, schedule, nowMs) : nowMs;
+        return { kind: 'schedule-backups', schedule, dueMs };
       },
       remainingMs,
       by,

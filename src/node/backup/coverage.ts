@@ -40,7 +40,7 @@ export function coverageProblem(
   );
   const others =
     uncovered.length < userNamespaces(namespaces).length
-      ? '; --namespace can back up the others'
+      ? '; -n NAME --with-other-data can back up the others'
       : '';
   return new KvError(
     'KV_UNAVAILABLE',

@@ -1,6 +1,7 @@
-import type { ScheduleView } from '../../core/backup/backup-views.js';
+import type { LatestSchedule, ScheduleView } from '../../core/backup/backup-views.js';
 import { isOverdue, nextAttemptMs, type ScheduleState } from '../../core/backup/schedule.js';
 import type { ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
+import type { MetadataLog } from '../../core/metadata/metadata-log.js';
 import type { AlertView } from '../../core/views/status-views.js';
 import type { NodeEnv } from '../../env/env.js';
 import { formatElapsed } from '../../stdx/figures.js';
@@ -19,6 +20,14 @@ export function scheduleView(
     last: backup.last,
     problem: backup.failure?.problem,
   };
+}
+
+/** Finds the schedule that was set last. Returns undefined if the log may have lost it. */
+export function latestSchedule({ base, entries }: MetadataLog): LatestSchedule | undefined {
+  let schedule = base?.backup?.schedule;
+  for (const { change } of entries)
+    if (change.kind === 'schedule-backups') schedule = change.schedule ?? schedule;
+  return schedule === undefined && base !== undefined ? undefined : { schedule };
 }
 
 /** Alerts on a scheduled backup that is overdue or has failed. */

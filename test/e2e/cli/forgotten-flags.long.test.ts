@@ -50,7 +50,8 @@ it('an export that shrinks twice keeps both old files', async () => {
 it('a schedule without --keep keeps as many backups as before', async () => {
   const schedule = `backup schedule ${join(stage.dir, 'backups')} --every`;
   await kv(`${schedule} 1d --keep 30`);
-  expect(await kv(`${schedule} 12h`)).toContain('newest 30');
+  await kv('backup schedule --off');
+  expect(await kv(`${schedule} 2d`)).toContain('newest 30');
   expect(await kv(`${schedule} 12h --keep 2`)).toContain('newest 2');
-  expect(await kv(`${schedule} 1d`)).toContain('newest 7');
+  expect(await kv('backup schedule --at 03:00')).toContain('every 12h, keeping the newest 2');
 });

@@ -69,7 +69,7 @@ const GROUPS: readonly (readonly Row[])[] = [
     ['siblings resolve k --keep 1 -n carts', 0, /\bk\b/],
   ],
   [
-    ['backup create BACKUPS -n default', 0, /is complete[^]*n3/],
+    ['backup create BACKUPS', 0, /is complete[^]*n3/],
     ['restore BACKUPS -n default --as copy --dry-run', 0, /would restore/],
     ['backup status', 0, /is complete/],
     ['backup cancel', 0, /^no backup is running/],

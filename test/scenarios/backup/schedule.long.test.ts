@@ -44,6 +44,23 @@ it('one backup runs per interval, at its offset, until the schedule is turned of
   expect((await status()).backup).toBeUndefined();
 });
 
+it('every node still knows a schedule that is off', async () => {
+  await cluster.call('n1', { action: 'unschedule' });
+  await cluster.scheduler.advance(5_000);
+  expect(await cluster.call('n3', { action: 'status' })).toMatchObject({
+    scheduled: undefined,
+    latest: { schedule },
+  });
+});
+
+it('a change of the times or the rate starts no backup that would push an older one out', async () => {
+  const order = { ...SPEC, bytesPerSecond: 1 << 22 };
+  const daily = { order, everyMs: 1_440 * MINUTE_MS, offsetMs: 720 * MINUTE_MS, keep: 2 };
+  await cluster.call('n1', { action: 'schedule', schedule: daily });
+  await cluster.scheduler.advance(MINUTE_MS);
+  expect(mount.ids()).toHaveLength(1);
+});
+
 it('retention is told which backups the log of this cluster knows', async () => {
   await cluster.scheduler.advance(3 * MINUTE_MS);
   const isOwn = mount.scopes.get('n1')?.isOwn;
@@ -147,7 +164,8 @@ it.each([
 
 it('one more backup follows each plan, and expires no other', async () => {
   const daily = { ...schedule, everyMs: 1_440 * MINUTE_MS, offsetMs: 720 * MINUTE_MS };
-  await cluster.call('n1', { action: 'schedule', schedule: daily });
+  const order = { ...SPEC, dir: '/daily' };
+  await cluster.call('n1', { action: 'schedule', schedule: { ...daily, order } });
   await cluster.until(() => mount.ids().length === 2);
   await cluster.join('n4');
   await cluster.change('n1', { action: 'commit' });

@@ -23,7 +23,11 @@ export interface BackupRequest {
     | string
     | undefined;
   /** For schedule. */
-  readonly schedule?: BackupSchedule | undefined;
+  readonly schedule?:
+    | BackupSchedule
+    | undefined;
+  /** Must be set if the order names namespaces, because the files hold the data of all. */
+  readonly withOtherData?: boolean | undefined;
 }
 
 export interface BackupResponse {
@@ -36,7 +40,16 @@ export interface BackupResponse {
     | ScheduledBackups
     | undefined;
   /** Absent unless the node has an unfinished part in a backup. */
-  readonly running?: RunningBackup | undefined;
+  readonly running?:
+    | RunningBackup
+    | undefined;
+  /** Absent if the node's metadata log does not reach back far enough to tell. */
+  readonly latest?: LatestSchedule | undefined;
+}
+
+export interface LatestSchedule {
+  /** The schedule that was set last, even if it is off now. Absent if there has never been one. */
+  readonly schedule?: BackupSchedule | undefined;
 }
 
 export interface RunningBackup {
@@ -53,7 +66,7 @@ export interface BackupOrder {
   readonly to?:
     | string
     | undefined;
-  /** Empty for all namespaces. */
+  /** Those that can be restored; empty for all. */
   readonly namespaces: readonly string[];
   /** The copy rate of each node; 0 for the default. */
   readonly bytesPerSecond: number;
@@ -138,7 +151,7 @@ export interface LastBackup {
 }
 
 function createBaseBackupRequest(): BackupRequest {
-  return { action: "", order: undefined, id: undefined, schedule: undefined };
+  return { action: "", order: undefined, id: undefined, schedule: undefined, withOtherData: undefined };
 }
 
 export const BackupRequest: MessageFns<BackupRequest> = {
@@ -154,6 +167,9 @@ export const BackupRequest: MessageFns<BackupRequest> = {
     }
     if (message.schedule !== undefined) {
       BackupSchedule.encode(message.schedule, writer.uint32(34).fork()).join();
+    }
+    if (message.withOtherData !== undefined) {
+      writer.uint32(40).bool(message.withOtherData);
     }
     return writer;
   },
@@ -203,6 +219,14 @@ export const BackupRequest: MessageFns<BackupRequest> = {
             message.schedule = BackupSchedule.decode(reader, reader.uint32());
             continue;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.withOtherData = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -217,7 +241,7 @@ export const BackupRequest: MessageFns<BackupRequest> = {
 };
 
 function createBaseBackupResponse(): BackupResponse {
-  return { job: undefined, scheduled: undefined, running: undefined };
+  return { job: undefined, scheduled: undefined, running: undefined, latest: undefined };
 }
 
 export const BackupResponse: MessageFns<BackupResponse> = {
@@ -230,6 +254,9 @@ export const BackupResponse: MessageFns<BackupResponse> = {
     }
     if (message.running !== undefined) {
       RunningBackup.encode(message.running, writer.uint32(26).fork()).join();
+    }
+    if (message.latest !== undefined) {
+      LatestSchedule.encode(message.latest, writer.uint32(34).fork()).join();
     }
     return writer;
   },
@@ -269,6 +296,60 @@ export const BackupResponse: MessageFns<BackupResponse> = {
             }
 
             message.running = RunningBackup.decode(reader, reader.uint32());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.latest = LatestSchedule.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseLatestSchedule(): LatestSchedule {
+  return { schedule: undefined };
+}
+
+export const LatestSchedule: MessageFns<LatestSchedule> = {
+  encode(message: LatestSchedule, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.schedule !== undefined) {
+      BackupSchedule.encode(message.schedule, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): LatestSchedule {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLatestSchedule() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.schedule = BackupSchedule.decode(reader, reader.uint32());
             continue;
           }
         }

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { specOf } from '../../../../src/cli/backup/backup-flags.js';
+import { backupCallFromMessage } from '../../../../src/rpc/wire/backup-message.js';
 import { gatherSettings } from '../../../../src/server/settings/gather-settings.js';
 
 const ENDPOINT = 'http://127.0.0.1:9000';
@@ -11,6 +12,20 @@ it('sends the endpoint only with a bucket', () => {
     to: 's3://bucket/kv',
     s3Endpoint: ENDPOINT,
   });
+});
+
+it("the command and the node refuse -n, unless the others' data is accepted", () => {
+  const flags = { namespace: ['public'] };
+  expect(() => specOf('/a', flags)).toThrow('--with-other-data');
+  const order = specOf('/a', { 'with-other-data': true, ...flags });
+  const schedule = { order, everyMs: 60_000, offsetMs: 0, keep: 1 };
+  for (const request of [
+    { action: 'create', order },
+    { action: 'schedule', schedule },
+  ]) {
+    expect(() => backupCallFromMessage(request)).toThrow('--with-other-data');
+    expect(backupCallFromMessage({ withOtherData: true, ...request })).toMatchObject(request);
+  }
 });
 
 it.each([
