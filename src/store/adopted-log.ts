@@ -127,7 +127,7 @@ export async function adoptNothing(parts: AdoptionParts): Promise<void> {
     await files.close();
   }
   const storage = await parts.env.records.open(parts.options);
-  await resetAfterDataLoss(storage, parts.env, 1).finally(() => storage.close());
+  await resetAfterDataLoss(storage, parts.env, { count: 1 }).finally(() => storage.close());
   await noteLoss(disk, { state: 'done', count: 1 });
 }
 

@@ -1,4 +1,4 @@
-import { isPurgeable, type CutOffs } from '../core/repair/cut-offs.js';
+import { isPurgeable, type CutOffRun, type CutOffs } from '../core/repair/cut-offs.js';
 import { SlotMap, type SlotRun, type ValuedRun } from '../core/repair/slot-map.js';
 import { slotOf } from '../core/ring/token.js';
 import { namespaceOfData, tokenOfData } from '../core/version/data-key.js';
@@ -91,7 +91,7 @@ export class PurgeWatermarks {
   }
 
   /** Like `within`, for both cut-offs. */
-  cutOffsWithin(namespace: number, run: SlotRun): readonly (SlotRun & CutOffs)[] {
+  cutOffsWithin(namespace: number, run: SlotRun): readonly CutOffRun[] {
     return this.within(namespace, run).flatMap((part) =>
       this.expiredWithin(namespace, part).map(({ from, to, value }) => ({
         from,
@@ -111,9 +111,19 @@ export class PurgeWatermarks {
     runs: readonly SlotRun[],
     { deletedMs, expiredMs = 0 }: Pick<CutOffs, 'deletedMs'> & Partial<CutOffs>,
   ): Promise<void> {
+    await this.raiseEach(
+      namespace,
+      runs.map(({ from, to }) => ({ from, to, deletedMs, expiredMs })),
+    );
+  }
+
+  /** Like `raise`, for runs that each have their own cut-offs. */
+  async raiseEach(namespace: number, runs: readonly CutOffRun[]): Promise<void> {
     const maps = getOrAdd(this.#watermarks, namespace, (): KindMaps => ({}));
-    raiseAll((maps.deleted ??= new SlotMap()), runs, deletedMs);
-    if (expiredMs > 0) raiseAll((maps.expired ??= new SlotMap()), runs, expiredMs);
+    for (const run of runs) {
+      raiseRun((maps.deleted ??= new SlotMap()), run, run.deletedMs);
+      if (run.expiredMs > 0) raiseRun((maps.expired ??= new SlotMap()), run, run.expiredMs);
+    }
     await this.#store(namespace);
   }
 
@@ -163,10 +173,8 @@ export class PurgeWatermarks {
   }
 }
 
-function raiseAll(map: SlotMap, runs: readonly SlotRun[], ms: number): void {
-  for (const run of runs) {
-    const lowestMs = Math.max(map.lowest(run), ms);
-    map.raise(run, ms);
-    assert(map.lowest(run) === lowestMs, 'a purge watermark rises to the confirmed time only');
-  }
+function raiseRun(map: SlotMap, run: SlotRun, ms: number): void {
+  const lowestMs = Math.max(map.lowest(run), ms);
+  map.raise(run, ms);
+  assert(map.lowest(run) === lowestMs, 'a purge watermark rises to the confirmed time only');
 }

@@ -22,6 +22,8 @@ export interface ReplicaList {
    * later overwritten or deleted. Any such record that it lacks is therefore dead.
    */
   readonly watermarkMs: number;
+  /** The watermark of a disk image that the replica was rolled back to. `watermarkMs` is then 0. */
+  readonly imageMs?: number | undefined;
 }
 
 /** The action that makes the replicas agree on one key. Replicas are identified by index. */
@@ -82,6 +84,17 @@ export function compareCopies(
     if (merges && isLive) tasks.push(...exchangesOf(dataKey, held, hidden));
     else tasks.push(task);
   }
+}
+
+/**
+ * Lets a disk image count as complete if no replica has a higher watermark. An older image may lack
+ * a tombstone that the others have purged, so it cannot vouch for a record that they lack.
+ */
+export function withNewestImages(lists: readonly ReplicaList[]): readonly ReplicaList[] {
+  const highestMs = Math.max(...lists.map(({ watermarkMs, imageMs = watermarkMs }) => imageMs));
+  return lists.map((list) =>
+    list.imageMs === highestMs ? { ...list, watermarkMs: highestMs } : list,
+  );
 }
 
 /**

@@ -2,6 +2,7 @@ import { watermarkLimitMs } from '../backup/restore-state.js';
 import type { Namespace } from '../metadata/cluster-metadata.js';
 import type { RecordHead } from '../version/record.js';
 import { graceAgeMs, purgePolicyOf, type AgeSettings } from './purge-policy.js';
+import type { SlotRun } from './slot-map.js';
 
 /**
  * The times up to which a slot's tombstones are purged, or 0. The higher one is the slot's purge
@@ -13,6 +14,8 @@ export interface CutOffs {
   /** Both version time and the wall clocks have passed it. */
   readonly expiredMs: number;
 }
+
+export type CutOffRun = SlotRun & CutOffs;
 
 export const NO_CUT_OFFS: CutOffs = { deletedMs: 0, expiredMs: 0 };
 

@@ -100,6 +100,11 @@ export const REPAIR_LIMITS = {
   jobRestarts: 10,
   /** Minimum increase of a purge watermark. */
   watermarkStepMs: 60_000,
+  /**
+   * A record that a full owner misses holds back the cut-offs of this many slots. Smaller pieces would
+   * enlarge the stored cut-offs, which each rise writes whole.
+   */
+  heldSlots: 256,
   /** Timeout of one repair request. A purge stops earlier and continues in the next request. */
   requestMs: 10_000,
   purgeMs: 4_000,

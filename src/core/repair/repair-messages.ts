@@ -6,6 +6,7 @@ import type { KeyBounds, Span } from '../hash-tree/spans.js';
 import type { RecordDigest } from '../messages.js';
 import type { PageRequestBody, PageReply } from '../scan/scan-messages.js';
 import type { ListedCopy } from './compare-copies.js';
+import type { CutOffRun } from './cut-offs.js';
 import type { NamespaceSlots, SlotRun, ValuedRun } from './slot-map.js';
 import type { PartRun } from './slot-parts.js';
 
@@ -41,6 +42,15 @@ interface LogScanned {
   readonly isLast: boolean;
 }
 
+/** Cut-offs up to which a repair has made a replica complete. */
+export interface CutOffRaise {
+  readonly cutOffs: readonly CutOffRun[];
+  /** Whether no owner has them yet, so that the replica's own clock must allow them too. */
+  readonly isNew: boolean;
+  /** The replica must not have restarted since `begin`. */
+  readonly boot: number;
+}
+
 /** A request from the repair driver to a replica, about slots that both own at one epoch. */
 export type RepairRequestBody =
   /** Checks that the replica can take part, and fetches its purge watermarks. */
@@ -54,6 +64,8 @@ export type RepairRequestBody =
       /** The slots, with their delete cut-offs. */
       readonly watermarks: readonly ValuedRun[];
       readonly onlyExpired?: boolean | undefined;
+      /** Applied before the purge, and also in moving slots. */
+      readonly raise?: CutOffRaise | undefined;
       /** Cursor from the previous reply; undefined for the first request. */
       readonly after: Uint8Array | undefined;
     }
@@ -210,6 +222,8 @@ export type RepairReply =
       readonly unreadable: readonly Uint8Array[];
       /** The slot's purge watermark, taken after the slot was read. */
       readonly watermarkMs: number;
+      /** Takes its place while the replica recovers from a rollback. See `withNewestImages`. */
+      readonly imageMs?: number | undefined;
       /** The last key read; undefined at the end of the slot. */
       readonly until: Uint8Array | undefined;
       /** The listings of as many leading further slots as fit. */

@@ -17,7 +17,10 @@ export function repairRequestBytes({ body }: RepairRequest): number {
     case 'page':
       return body.runs.length * RUN_BYTES;
     case 'settle':
-      return body.watermarks.length * RUN_BYTES + (body.after?.length ?? 0);
+      return (
+        (body.watermarks.length + (body.raise?.cutOffs.length ?? 0)) * RUN_BYTES +
+        (body.after?.length ?? 0)
+      );
     case 'sums':
       return body.slots.length * RUN_BYTES;
     case 'scan':

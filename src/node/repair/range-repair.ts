@@ -4,13 +4,16 @@ import type { KeyBounds } from '../../core/hash-tree/spans.js';
 import {
   asBackupParts,
   compareCopies,
+  withNewestImages,
   type CopyTask,
   type ListedCopy,
   type ReplicaList,
 } from '../../core/repair/compare-copies.js';
+import { CutOffMap } from '../../core/repair/cut-off-map.js';
 import { NO_CUT_OFFS, type CutOffs } from '../../core/repair/cut-offs.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type {
+  CutOffRaise,
   DroppedCopy,
   ListedReply,
   RepairRequestBody,
@@ -18,13 +21,13 @@ import type {
   SentCopy,
 } from '../../core/repair/repair-messages.js';
 import { sentBytes } from '../../core/repair/repair-size.js';
-import { SlotMap, type ValuedRun } from '../../core/repair/slot-map.js';
-import { isTombstoneRecord, RECORD_OVERHEAD } from '../../core/version/record-codec.js';
+import { RECORD_OVERHEAD } from '../../core/version/record-codec.js';
 import type { Random } from '../../env/random.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { compareBytes, equalBytes, toHex } from '../../stdx/bytes.js';
 import type { StateHandover } from '../serial/state-handover.js';
 import { forwardCopies } from './forward-copies.js';
+import { FullPartners } from './full-partners.js';
 import { RangeDiff } from './range-diff.js';
 import { NOTHING_DONE, sumOf, type RangeRepairResult } from './range-result.js';
 import { RecordFetch } from './record-fetch.js';
@@ -120,6 +123,7 @@ export interface RangeRepairParts {
  * - Narrow the remaining differences to parts of small slots, and to spans of large ones.
  * - List the heads of the records there.
  * - Transfer only the newer records, in both directions.
+ * - Give every partner the highest cut-offs that any of them has, so that they travel with the range.
  * - If all owners took part, notify them that their data is complete up to the new purge watermark,
  *   and purge up to it.
  */
@@ -129,13 +133,11 @@ export class RangeRepair {
   #tally: RangeRepairResult = NOTHING_DONE;
   readonly #unreadable = new UnreadableCopies();
   /** The highest cut-offs of any partner, per slot. What they cover counts as purged on all. */
-  readonly #deletedUpTo = new SlotMap();
-  readonly #expiredUpTo = new SlotMap();
+  #purged = new CutOffMap();
   readonly #records: RecordFetch;
   /** Errors from any slot. The first also aborts the other slots in progress. */
   readonly #failures: unknown[] = [];
-  /** The refusals of partners with a full disk, by index. They still get the deletes. */
-  readonly #full = new Map<number, KvError>();
+  readonly #full = new FullPartners();
   /** The slots are too large to list several at once. */
   #listsSingly = false;
 
@@ -153,21 +155,18 @@ export class RangeRepair {
     this.#step('begin');
     const begun = await this.#sendToAll({ kind: 'begin', runs }, 'begun');
     this.#parts.requireEnough?.(begun);
-    for (const { watermarks, expired = [] } of begun) {
-      for (const run of watermarks) this.#deletedUpTo.raise(run, run.value);
-      for (const run of expired) this.#expiredUpTo.raise(run, run.value);
-    }
-    const watermarks = this.#deletedUpTo.runs();
-    if (watermarks.length > 0 && !isMoving && !isPurged) await this.#settle(watermarks);
+    this.#purged = CutOffMap.highestOf(begun);
+    if (!isMoving && !isPurged) await this.#settle(this.#purged);
     this.#step('hash');
     const lost = begun.flatMap(({ hasLost }, partnerIndex) => (hasLost ? [partnerIndex] : []));
     const { handover } = this.#parts;
     if (handover !== undefined) await handover.finishOpen(lost);
     const emptied = lost.filter((partnerIndex) => begun[partnerIndex]!.droppedFrame !== true);
-    const search = this.#newRangeDiff([...(this.#plan.gainers ?? []), ...emptied]);
+    const filled = [...(this.#plan.gainers ?? []), ...emptied];
+    const search = this.#newRangeDiff(filled);
     const differing = await search.slots(runs, this.#plan.expectsEqual);
     if (differing.length > 0) await this.#repairSlots(search, differing);
-    this.#requireNoneFull();
+    await this.#endIfFull(begun);
     if (handover !== undefined) await handover.copyState();
     const complete = async (partnerIndexes: readonly number[], cutOffs: CutOffs): Promise<void> => {
       const agoMs = Math.ceil(this.#parts.nowMs() - startMs);
@@ -191,17 +190,46 @@ export class RangeRepair {
       await complete(early, NO_CUT_OFFS);
     }
     await this.#awaitHealing(lost);
-    this.#requireNoneFull();
+    await this.#endIfFull(begun);
+    await this.#shareCutOffs(begun, filled);
     if (isWhole && this.#unreadable.count() === 0) {
       this.#step('complete');
-      const mayRise = begun.every(({ isClockUnconfirmed }) => isClockUnconfirmed !== true);
-      const { watermarkMs: deletedMs, expiredMs = 0 } = this.#plan;
-      const cutOffs = mayRise ? { deletedMs, expiredMs } : NO_CUT_OFFS;
+      const cutOffs = this.#nextCutOffs(begun);
       await complete([...partners.keys()], cutOffs);
-      if (cutOffs.deletedMs > 0)
-        await this.#settle(runs.map(({ from, to }) => ({ from, to, value: cutOffs.deletedMs })));
+      await this.#settle(CutOffMap.of(runs, cutOffs));
     }
     return this.#tally;
+  }
+
+  #nextCutOffs(begun: readonly BegunReply[]): CutOffs {
+    const { isWhole, watermarkMs: deletedMs, expiredMs = 0 } = this.#plan;
+    const areCompared = begun.every(({ isClockUnconfirmed }) => isClockUnconfirmed !== true);
+    const mayRise = isWhole && areCompared && this.#unreadable.count() === 0;
+    return mayRise ? { deletedMs, expiredMs } : NO_CUT_OFFS;
+  }
+
+  /**
+   * Every partner now has all that the most complete one has. A disk image gives its cut-offs only if
+   * all owners take part, because an absent one may have purged the successors of its records.
+   * @param filled indexes of the partners whose cut-offs a bulk copy may have reset
+   */
+  async #shareCutOffs(begun: readonly BegunReply[], filled: readonly number[]): Promise<void> {
+    const gives = ({ hasLost, droppedFrame = false }: BegunReply): boolean =>
+      this.#plan.isWhole || !hasLost || droppedFrame;
+    const shared = CutOffMap.highestOf(begun.filter(gives));
+    for (const { slot } of this.#unreadable.slots()) shared.cap({ from: slot, to: slot + 1 }, 0);
+    if (filled.length > 0 || begun.some((reply) => shared.exceeds(reply)))
+      await this.#settle(shared, { begun, isNew: false });
+  }
+
+  /** A partner that refused records is not in sync, so the repair fails after purging what it can. */
+  async #endIfFull(begun: readonly BegunReply[]): Promise<void> {
+    const { refusal } = this.#full;
+    if (refusal === undefined) return;
+    const cutOffs = CutOffMap.of(this.#plan.runs, this.#nextCutOffs(begun));
+    this.#full.holdBack(cutOffs);
+    await this.#settle(cutOffs, { begun, isNew: true });
+    throw refusal;
   }
 
   /** @param gainers indexes of the partners that lack most of the data */
@@ -219,18 +247,26 @@ export class RangeRepair {
   }
 
   /**
-   * Purges tombstones up to the watermarks on all partners, in a series of time-limited requests.
+   * Purges the slots that have cut-offs on all partners, in a series of time-limited requests. With
+   * `rise`, the first request raises the partner's cut-offs to these.
    */
-  async #settle(watermarks: readonly ValuedRun[]): Promise<void> {
+  async #settle(
+    map: CutOffMap,
+    rise?: Pick<CutOffRaise, 'isNew'> & { readonly begun: readonly BegunReply[] },
+  ): Promise<void> {
+    const cutOffs = map.runs();
+    if (cutOffs.length === 0) return;
     this.#step('settle');
     const { onlyExpired } = this.#plan;
-    await this.#forEachPartner(async (partner) => {
+    const watermarks = cutOffs.map(({ from, to, deletedMs }) => ({ from, to, value: deletedMs }));
+    await this.#forEachPartner(async (partner, replica) => {
+      const raise = rise && { cutOffs, isNew: rise.isNew, boot: rise.begun[replica]!.boot };
       let after: Uint8Array | undefined;
       do {
         this.#parts.checkpoint();
         const settled = await callPartner(
           partner,
-          { kind: 'settle', watermarks, onlyExpired, after },
+          { kind: 'settle', watermarks, onlyExpired, raise: after ? undefined : raise, after },
           'settled',
         );
         const { dropped, until } = settled;
@@ -394,8 +430,9 @@ export class RangeRepair {
 
   #compare(slot: number, replicas: readonly ReplicaList[]): readonly CopyTask[] {
     const { isRestoring, merges } = this.#plan;
-    const purged = { deletedMs: this.#deletedUpTo.at(slot), expiredMs: this.#expiredUpTo.at(slot) };
-    return compareCopies(isRestoring === true ? asBackupParts(replicas) : replicas, purged, merges);
+    const lists = withNewestImages(replicas);
+    const purged = this.#purged.at(slot);
+    return compareCopies(isRestoring === true ? asBackupParts(lists) : lists, purged, merges);
   }
 
   async #list(
@@ -406,10 +443,11 @@ export class RangeRepair {
     const request = { kind: 'list', slot, after, parts: parts ?? [], range } as const;
     const lists = await this.#sendToAll(request, 'listed');
     const until = lowestEnd(lists);
-    const replicas = lists.map(({ copies, unreadable, watermarkMs }) => ({
+    const replicas = lists.map(({ copies, unreadable, watermarkMs, imageMs }) => ({
       unreadable: new Set(unreadable.map(toHex)),
       copies: upTo(copies, until),
       watermarkMs,
+      imageMs,
     }));
     return { replicas, until };
   }
@@ -425,12 +463,13 @@ export class RangeRepair {
       const sends = tasks.flatMap((task) =>
         task.kind === 'send' &&
         task.holder === holder &&
-        task.to.some((to) => this.#takes(to, task))
+        task.to.some((to) => this.#full.takes(to, task))
           ? [task]
           : [],
       );
       for (let left = sends; left.length > 0;) left = left.slice(await this.#send(partner, left));
     }
+    this.#full.noteMissed(tasks);
   }
 
   /**
@@ -447,7 +486,7 @@ export class RangeRepair {
     const { partners } = this.#plan;
     const copiesAt = partners.map((_, replica) =>
       records.flatMap((record, i): SentCopy[] =>
-        record !== undefined && some[i]!.to.includes(replica) && this.#takes(replica, some[i]!)
+        record !== undefined && some[i]!.to.includes(replica) && this.#full.takes(replica, some[i]!)
           ? [{ dataKey: dataKeys[i]!, record }]
           : [],
       ),
@@ -455,33 +494,27 @@ export class RangeRepair {
     const forwarded = forwardCopies(partners, copiesAt);
     await this.#forEachPartner(async (partner, replica) => {
       const copies = copiesAt[replica]!;
-      if (copies.length === 0) return;
-      try {
-        if (!forwarded.has(replica) || (await forwarded.get(replica)) !== true)
-          await callPartner(partner, { kind: 'apply', copies, drops: [] }, 'applied');
-      } catch (error) {
-        const isFull = error instanceof KvError && error.code === 'KV_DISK_FULL';
-        const hasValues = copies.some(({ record }) => !isTombstoneRecord(record));
-        if (!isFull || !hasValues || this.#plan.isMoving === true) throw error;
-        this.#full.set(replica, error);
-        return;
-      }
-      this.#add({ sent: copies.length, sentBytes: sentBytes(copies) });
+      if (forwarded.has(replica) && (await forwarded.get(replica)) === true)
+        this.#add({ sent: copies.length, sentBytes: sentBytes(copies) });
+      else await this.#deliver(partner, replica, copies);
     });
     return records.length;
   }
 
-  /**
-   * Fails the repair if a partner refused values for lack of space, because that partner is not in
-   * sync.
-   */
-  #requireNoneFull(): void {
-    const [refusal] = this.#full.values();
-    if (refusal !== undefined) throw refusal;
-  }
-
-  #takes(replica: number, { digest }: Extract<CopyTask, { kind: 'send' }>): boolean {
-    return digest.tombstone || !this.#full.has(replica);
+  async #deliver(
+    partner: RepairPartner,
+    replica: number,
+    copies: readonly SentCopy[],
+  ): Promise<void> {
+    if (copies.length === 0) return;
+    try {
+      await callPartner(partner, { kind: 'apply', copies, drops: [] }, 'applied');
+      this.#add({ sent: copies.length, sentBytes: sentBytes(copies) });
+    } catch (error) {
+      const isFull = error instanceof KvError && error.code === 'KV_DISK_FULL';
+      if (!isFull || this.#plan.isMoving === true) throw error;
+      await this.#deliver(partner, replica, this.#full.refused(replica, copies, error));
+    }
   }
 
   /** A checkpoint that also reports progress, because a large slot takes many requests. */

@@ -4,9 +4,12 @@ import { leavesIn, splitRuns, type LeafRun } from '../../core/hash-tree/leaf-run
 import { memberOf } from '../../core/metadata/member-of.js';
 import { isMovingToken } from '../../core/rebalance/owners.js';
 import { highestCutOffs, NO_CUT_OFFS, type CutOffs } from '../../core/repair/cut-offs.js';
+import { forgottenAgeAt } from '../../core/repair/forgotten-age.js';
 import type {
   ClientLoad,
+  CutOffRaise,
   DroppedCopy,
+  ListedReply,
   RepairRequestBody,
   RepairReply,
   RepairRequest,
@@ -44,7 +47,7 @@ import { LogSource, type LogSourceParts } from './log-source.js';
 import type { PurgeRuns } from './purge-run.js';
 import type { RepairStore } from './repair-store.js';
 import type { RepairTimes } from './repair-times.js';
-import { SlotReader } from './slot-reader.js';
+import { SlotReader, type ReadScope } from './slot-reader.js';
 import { sourceLimit } from './stream-pace.js';
 
 /** The share of a request's time that it may wait, which leaves the rest for reading and replying. */
@@ -189,7 +192,8 @@ export class RepairReplica {
       case 'begin':
         return this.#begin(namespace, body.runs);
       case 'settle':
-        // Never purge moving slots: a gainer has only part of the data and no watermark.
+        if (body.raise !== undefined) await this.#raise(namespace, body.raise);
+        // Never purge moving slots: a gainer may have only part of the data, and no watermark.
         if (isMoving) return { kind: 'settled', dropped: 0, until: undefined };
         return { kind: 'settled', ...(await this.#parts.purges.purge(namespace, body)) };
       case 'sums':
@@ -197,7 +201,7 @@ export class RepairReplica {
       case 'spans':
         return await this.#reader.spans(scope, body);
       case 'list':
-        return await this.#reader.list(scope, body);
+        return await this.#list(scope, body);
       case 'fetch':
         return {
           kind: 'fetched',
@@ -256,6 +260,21 @@ export class RepairReplica {
         (store.lossMs() === undefined && store.droppedFrames.touches(namespace, runs)) || undefined,
       hasHints: hasHints(namespace, runs),
     };
+  }
+
+  /** A store that has a watermark while it recovers from a loss was rolled back. */
+  async #list(
+    scope: ReadScope,
+    request: Extract<RepairRequestBody, { readonly kind: 'list' }>,
+  ): Promise<ListedReply> {
+    const { store, hasLost } = this.#parts;
+    const runs = [request, ...(request.more ?? [])].map(({ slot }) => ({
+      from: slot,
+      to: slot + 1,
+    }));
+    const isImage = store.lossMs() !== undefined && hasLost(scope.namespace, runs);
+    const listed = await this.#reader.list(scope, request);
+    return isImage ? asImage(listed) : listed;
   }
 
   /**
@@ -379,12 +398,11 @@ export class RepairReplica {
   }
 
   async #resetWatermarks(records: readonly CheckedRecord[]): Promise<void> {
-    const { watermarks } = this.#parts.store;
-    await Promise.all(
-      records.map(({ dataKey }) =>
-        watermarks.reset(namespaceOfData(dataKey), slotOf(tokenOfData(dataKey))),
-      ),
-    );
+    const [first] = records;
+    if (first === undefined) return;
+    const slots = new Set(records.map(({ dataKey }) => slotOf(tokenOfData(dataKey))));
+    const runs = [...slots].map((slot) => ({ from: slot, to: slot + 1 }));
+    await this.#parts.store.watermarks.forget(namespaceOfData(first.dataKey), runs);
   }
 
   async #drop({ dataKey, digest }: DroppedCopy, deadlineMs: number): Promise<void> {
@@ -404,17 +422,38 @@ export class RepairReplica {
     }: Extract<RepairRequestBody, { readonly kind: 'complete' }>,
   ): Promise<void> {
     const { store, times, hlc } = this.#parts;
-    if (boot !== this.#parts.boot)
-      throw new KvError('KV_EPOCH_CHANGED', 'this node restarted during the repair');
-    const max = this.#maxCutOffs(namespace);
-    const cutOffs = {
-      deletedMs: Math.min(watermarkMs, max.deletedMs),
-      expiredMs: Math.min(expiredMs, max.expiredMs),
-    };
+    this.#requireBoot(boot);
+    const cutOffs = lowerOf({ deletedMs: watermarkMs, expiredMs }, this.#maxCutOffs(namespace));
     if (cutOffs.deletedMs > 0) await store.watermarks.raise(namespace, runs, cutOffs);
     // The driver sends an age, so the stored time depends only on the local clock.
     await times.note(namespace, runs, Math.floor(hlc.ownMs() - agoMs));
     store.droppedFrames.markCompared(namespace, runs);
+  }
+
+  async #raise(namespace: number, { cutOffs, isNew, boot }: CutOffRaise): Promise<void> {
+    const { store } = this.#parts;
+    this.#requireBoot(boot);
+    const max = isNew ? this.#maxCutOffs(namespace) : this.#maxSharedCutOffs();
+    await store.watermarks.raiseEach(
+      namespace,
+      cutOffs.map((run) => ({ ...run, ...lowerOf(run, max) })),
+    );
+  }
+
+  /** Another owner's cut-offs may date from shorter settings, but none is younger than the forgotten age. */
+  #maxSharedCutOffs(): CutOffs {
+    const { hlc, metadata } = this.#parts;
+    const settings = metadata.current()?.metadata.settings;
+    if (settings === undefined) return NO_CUT_OFFS;
+    const nowMs = hlc.versionMs();
+    const maxMs = Math.max(0, Math.floor(nowMs - forgottenAgeAt(settings, nowMs)));
+    return { deletedMs: maxMs, expiredMs: maxMs };
+  }
+
+  /** A replica that has restarted may have lost what the repair gave it. */
+  #requireBoot(boot: number): void {
+    if (boot !== this.#parts.boot)
+      throw new KvError('KV_EPOCH_CHANGED', 'this node restarted during the repair');
   }
 
   /**
@@ -438,7 +477,9 @@ export class RepairReplica {
 function tokensOf(body: RepairRequest['body']): readonly number[] {
   switch (body.kind) {
     case 'settle':
-      return body.watermarks.map(({ from }) => from * SLOT_SIZE);
+      return [...body.watermarks, ...(body.raise?.cutOffs ?? [])].map(
+        ({ from }) => from * SLOT_SIZE,
+      );
     case 'begin':
     case 'hashes':
     case 'complete':
@@ -460,6 +501,22 @@ function tokensOf(body: RepairRequest['body']): readonly number[] {
     case 'apply':
       return [...body.copies, ...body.drops].map(({ dataKey }) => tokenOfData(dataKey));
   }
+}
+
+function lowerOf(a: CutOffs, b: CutOffs): CutOffs {
+  return {
+    deletedMs: Math.min(a.deletedMs, b.deletedMs),
+    expiredMs: Math.min(a.expiredMs, b.expiredMs),
+  };
+}
+
+function asImage({ watermarkMs, more, ...rest }: ListedReply): ListedReply {
+  return {
+    watermarkMs: 0,
+    imageMs: watermarkMs,
+    ...(more && { more: more.map(asImage) }),
+    ...rest,
+  };
 }
 
 /** A page on the wire may be too long for one turn. */

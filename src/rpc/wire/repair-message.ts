@@ -3,6 +3,7 @@ import type { Span } from '../../core/hash-tree/spans.js';
 import type { ListedCopy } from '../../core/repair/compare-copies.js';
 import type {
   ClientLoad,
+  CutOffRaise,
   ListedReply,
   MonotonicTime,
   RepairRequestBody,
@@ -46,15 +47,11 @@ export function repairRequestBody(body: RepairRequestBody): NonNullable<RequestM
   switch (body.kind) {
     case 'begin':
       return { $case: 'begin', value: body };
-    case 'settle':
-      return {
-        $case: 'settle',
-        value: {
-          floors: body.watermarks.map(watermarkMessage),
-          after: body.after,
-          onlyExpired: body.onlyExpired,
-        },
-      };
+    case 'settle': {
+      const { watermarks, after, onlyExpired, raise } = body;
+      const floors = watermarks.map(watermarkMessage);
+      return { $case: 'settle', value: { floors, after, onlyExpired, raise } };
+    }
     case 'hashes':
       return { $case: 'hashes', value: { ...body, sumSeed: undefined } };
     case 'sums': {
@@ -123,6 +120,7 @@ export function repairBodyOf(body: RequestMessage['body']): RepairRequestBody {
         kind: 'settle',
         watermarks: body.value.floors.map(watermarkOf),
         onlyExpired: body.value.onlyExpired,
+        raise: body.value.raise && raiseOf(body.value.raise),
         after: body.value.after,
       };
     case 'hashes': {
@@ -354,6 +352,10 @@ function watermarkMessage({ from, to, value }: ValuedRun): SlotFloor {
   return { from, to, floorMs: value };
 }
 
+function raiseOf({ cutOffs, ...rest }: CutOffRaise): CutOffRaise {
+  return { cutOffs: cutOffs.map((run) => ({ ...run, ...runOf(run) })), ...rest };
+}
+
 function watermarkOf(watermark: SlotFloor): ValuedRun {
   return { ...runOf(watermark), value: watermark.floorMs };
 }
@@ -372,8 +374,15 @@ function listingMessage({ copies, more = [], watermarkMs, ...rest }: ListedReply
   return { floorMs: watermarkMs, ...lists, ...rest };
 }
 
-function listingOf({ copies, unreadable, floorMs, until, more }: RepairListed): ListedReply {
-  const own = { copies: copies.map(listedOf), unreadable, watermarkMs: floorMs, until };
+function listingOf({
+  copies,
+  unreadable,
+  floorMs,
+  imageMs,
+  until,
+  more,
+}: RepairListed): ListedReply {
+  const own = { copies: copies.map(listedOf), unreadable, watermarkMs: floorMs, imageMs, until };
   return { kind: 'listed', ...own, ...(more.length > 0 && { more: more.map(listingOf) }) };
 }
 

@@ -430,6 +430,7 @@ class Simulation {
         this.#metadata.follow(run);
         this.#hashTrees.follow(run);
         this.#indexes.follow(run);
+        this.#watermarks.follow(run);
       },
       failed: (run, error) => {
         this.#monitor.touched(run);

@@ -8,6 +8,7 @@ import type { BatchOperation, RecordStorage } from '../../env/storage.js';
 import { utf8Decode } from '../../stdx/bytes.js';
 import {
   isExpiredValue,
+  LOSS_KEY,
   readWatermarkKey,
   SHARD_FOLDER,
   WATERMARKS,
@@ -17,6 +18,7 @@ import { ownersOfData } from '../newest-view.js';
 import type { NodeRun } from '../node-run.js';
 import type { SimMachine } from '../sim-machine.js';
 import type { Findings } from './findings.js';
+import { GainedCutOffs } from './gained-cut-offs.js';
 import { replacing, watchedRecords } from './replacing.js';
 import { watermarkOnDisk, watermarksIn } from './watermark-on-disk.js';
 import type { World } from './world.js';
@@ -49,11 +51,13 @@ export interface Forgotten {
  * - A watermark trails the current time by at least the grace period, or the hint window if only
  *   expired values go by it. So does a record that its complete owner purges.
  * - A removed record is at or below some owner's watermark.
- * - When a tombstone is purged, no owner has an older record for its key.
+ * - When a tombstone is purged, no owner has an older record for its key, unless it was rolled back.
+ * - A new owner has received the watermark before it serves reads.
  * - A node accepts no record at or below its own watermark.
  */
 export class WatermarkWatch {
   readonly #parts: WatermarkWatchParts;
+  readonly #gained = new GainedCutOffs();
   readonly #counts = { rises: 0, purged: 0, dropped: 0, swept: 0, cleared: 0 };
 
   constructor(parts: WatermarkWatchParts) {
@@ -68,6 +72,15 @@ export class WatermarkWatch {
   watch({ machine }: NodeRun, env: NodeEnv): NodeEnv {
     const records = watchedRecords(env.records, (storage) => this.#watchStorage(machine, storage));
     return { ...env, records };
+  }
+
+  /** Starts checking the plans that a node applies. */
+  follow({ node }: NodeRun): void {
+    node.metadata.subscribe((view) => {
+      const missing = this.#gained.findMissing(view, this.#machines());
+      if (missing !== undefined)
+        this.#report(`${missing.name} gains a range without its watermark`, missing.dataKey);
+    });
   }
 
   #watchStorage(machine: SimMachine, storage: RecordStorage): RecordStorage {
@@ -99,7 +112,9 @@ export class WatermarkWatch {
     const before = watermarksIn(key, disk.valueOf(SHARD_FOLDER, key));
     const runs = watermarksIn(key, value).runs();
     if (runs.some((run) => run.value > before.lowest(run))) this.#counts.rises += 1;
-    const maxMs = this.#purgeableMs(readWatermarkKey(key).kind === 'expired');
+    const { namespace, kind } = readWatermarkKey(key);
+    this.#gained.noteWritten(name, namespace, runs);
+    const maxMs = this.#purgeableMs(kind === 'expired');
     const high = runs.find((run) => run.value > maxMs);
     if (high === undefined) return;
     const aboveMs = Math.round(high.value - maxMs);
@@ -141,7 +156,9 @@ export class WatermarkWatch {
     if (this.#isTooYoung(machine, key, held))
       this.#report(`${machine.name} purges ${what} too early`, key);
     this.#parts.purged(machine.name, decodeDataKey(key).key);
+    this.#gained.notePurged(key);
     for (const { name, disk } of others) {
+      if (isRecovering(disk)) continue;
       const copy = copyOf(disk, key);
       if (typeof copy !== 'object' || compareVersions(copy.version, held.version) >= 0) continue;
       const older = `one at ${formatVersion(copy.version)}`;
@@ -178,6 +195,10 @@ export class WatermarkWatch {
 
 function isWatermark(key: Uint8Array): boolean {
   return key[0] === WATERMARKS.gte[0] && key[1] === WATERMARKS.gte[1];
+}
+
+function isRecovering(disk: MemoryDisk): boolean {
+  return disk.valueOf(SHARD_FOLDER, LOSS_KEY) !== undefined;
 }
 
 function copyOf(disk: MemoryDisk, dataKey: Uint8Array): StoredRecord | 'damaged' | undefined {

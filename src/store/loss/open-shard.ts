@@ -6,7 +6,7 @@ import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';
 import { hasRecordLog, SHARD_FOLDER } from '../format.js';
 import { recoverShard, type RecoveredShard } from '../shard-recovery.js';
 import { noteDamage } from './check-tables.js';
-import { resetAfterDataLoss } from './reset-after-data-loss.js';
+import { resetAfterDataLoss, type AcceptedLoss } from './reset-after-data-loss.js';
 
 export interface ShardParts {
   readonly env: Pick<NodeEnv, 'disk' | 'records' | 'random' | 'log' | 'clock' | 'background'>;
@@ -28,19 +28,25 @@ export interface OpenShard {
   readonly recovered: RecoveredShard;
 }
 
+const ROLLED_BACK = 'The data directory was rolled back';
+
 /**
  * @throws KvError KV_STORE_FAILED, with advice, when data is damaged or missing; KV_DATA_DIR_LOCKED
  */
 export async function openShard(parts: ShardParts): Promise<OpenShard> {
   const { disk, log } = parts.env;
-  const { state } = await readLoss(disk);
+  const noted = await readLoss(disk);
+  // An interrupted reset keeps its count, because the node has not contacted any peer since.
+  const count = noted.state === 'begun' ? noted.count : noted.count + 1;
   try {
     if (parts.isRolledBack === true) {
-      await noteDamage({ env: parts.env, folder: SHARD_FOLDER });
-      throw new StoreDamage('The data directory was rolled back');
+      const opened = await reset(parts, await openImage(parts, noted), { count, isWhole: true });
+      parts.acceptLoss?.(ROLLED_BACK);
+      return opened;
     }
     // A partly reset store must not be treated as intact.
-    if (state === 'begun') throw new StoreDamage('A start with --accept-loss was interrupted');
+    if (noted.state === 'begun')
+      throw new StoreDamage('A start with --accept-loss was interrupted');
     const opened = await openWhole(parts);
     if (parts.acceptLoss === undefined) return opened;
     await readOrClose(opened.storage);
@@ -50,41 +56,57 @@ export async function openShard(parts: ShardParts): Promise<OpenShard> {
     return opened;
   } catch (error) {
     if (!(error instanceof StoreDamage) || parts.acceptLoss === undefined) throw advised(error);
-    return await openAfterLoss(parts, error, parts.acceptLoss);
+    await noteLoss(disk, { state: 'begun', count });
+    // An interrupted reset may have left a log that opens but whose index points to lost values.
+    if (noted.state === 'begun' && (await hasRecordLog(disk))) await parts.env.records.salvage();
+    const opened = await reset(parts, await openReadable(parts), { count });
+    parts.acceptLoss(parts.isRolledBack === true ? ROLLED_BACK : error.message);
+    return opened;
   }
 }
 
 async function openWhole(parts: ShardParts): Promise<OpenShard> {
-  const { env, options, isExpected } = parts;
+  const { env, options } = parts;
   // Accepting a loss reads the whole store, and reading a damaged table can abort the process.
   if (parts.acceptLoss !== undefined) await noteDamage({ env, folder: SHARD_FOLDER });
   const storage = await env.records.open(options);
+  return { storage, recovered: await recoverOrClose(storage, parts) };
+}
+
+async function recoverOrClose(
+  storage: RecordStorage,
+  { env, isExpected }: ShardParts,
+): Promise<RecoveredShard> {
   try {
-    return { storage, recovered: await recoverShard(storage, env.random, isExpected) };
+    return await recoverShard(storage, env.random, isExpected);
   } catch (error) {
     await storage.close();
     throw error;
   }
 }
 
-async function openAfterLoss(
-  parts: ShardParts,
-  { message }: StoreDamage,
-  report: (what: string) => void,
+/** Opens a store that was rolled back. @throws StoreDamage unless it is intact */
+async function openImage(parts: ShardParts, noted: LossNote): Promise<RecordStorage> {
+  const { env, options } = parts;
+  await noteDamage({ env, folder: SHARD_FOLDER });
+  if (noted.state === 'begun' && noted.isWhole !== true) throw new StoreDamage(ROLLED_BACK);
+  const storage = await env.records.open(options);
+  // An interrupted reset has made this check, and has since deleted what it reads.
+  if (noted.state !== 'begun') await recoverOrClose(storage, parts);
+  await readOrClose(storage);
+  return storage;
+}
+
+async function reset(
+  { env }: ShardParts,
+  storage: RecordStorage,
+  loss: AcceptedLoss,
 ): Promise<OpenShard> {
-  const { disk, records, random } = parts.env;
-  const noted = await readLoss(disk);
-  // An interrupted reset keeps its count, because the node has not contacted any peer since.
-  const count = noted.state === 'begun' ? noted.count : noted.count + 1;
-  await noteLoss(disk, { state: 'begun', count });
-  // An interrupted reset may have left a log that opens but whose index points to lost values.
-  if (noted.state === 'begun' && (await hasRecordLog(disk))) await records.salvage();
-  const storage = await openReadable(parts);
   try {
-    await resetAfterDataLoss(storage, parts.env, count);
-    const recovered = await recoverShard(storage, random);
-    await noteLoss(disk, { state: 'done', count });
-    report(message);
+    await noteLoss(env.disk, { state: 'begun', ...loss });
+    await resetAfterDataLoss(storage, env, loss);
+    const recovered = await recoverShard(storage, env.random);
+    await noteLoss(env.disk, { state: 'done', count: loss.count });
     return { storage, recovered };
   } catch (error) {
     await storage.close();
@@ -144,9 +166,8 @@ export function advised(damage: unknown): unknown {
  * The state of the latest reset after data loss, and the number of accepted losses including that
  * one.
  */
-interface LossNote {
+interface LossNote extends AcceptedLoss {
   readonly state: 'none' | 'begun' | 'done';
-  readonly count: number;
 }
 
 /** Stored outside the shards, because it must outlive them. */
@@ -161,17 +182,19 @@ const UNCOUNTED = 16;
 async function readLoss(disk: Pick<Disk, 'readFile'>): Promise<LossNote> {
   const file = await disk.readFile(LOSS_FILE);
   if (file === undefined) return { state: 'none', count: 0 };
-  const [, state, count] = /^(begun|done)(?: (\d+))?\n$/.exec(utf8Decode(file)) ?? [];
+  const [, state, count, whole] =
+    /^(begun|done)(?: (\d+))?( whole)?\n$/.exec(utf8Decode(file)) ?? [];
   return {
     state: state === 'begun' ? 'begun' : 'done',
     count: count === undefined ? UNCOUNTED : Number(count),
+    isWhole: whole !== undefined,
   };
 }
 
 /** Resolves when the note is durable. */
 export async function noteLoss(
   disk: Pick<Disk, 'replaceFile'>,
-  { state, count }: LossNote,
+  { state, count, isWhole = false }: LossNote,
 ): Promise<void> {
-  await disk.replaceFile(LOSS_FILE, utf8Encode(`${state} ${count}\n`));
+  await disk.replaceFile(LOSS_FILE, utf8Encode(`${state} ${count}${isWhole ? ' whole' : ''}\n`));
 }

@@ -32,7 +32,6 @@ const DELETED_AT_ONCE = 1_000;
 
 /** State that cannot be trusted after data loss. */
 const FORGOTTEN: readonly Pick<KeyRange, 'gte' | 'lt'>[] = [
-  WATERMARKS,
   REPAIR_TIMES,
   // This node may have lost the data that these jobs repaired.
   REPAIR_JOBS,
@@ -44,19 +43,27 @@ const FORGOTTEN: readonly Pick<KeyRange, 'gte' | 'lt'>[] = [
   MARKERS,
 ];
 
+export interface AcceptedLoss {
+  /** Accepted losses, including this one. The store itself may have no trace of earlier jumps. */
+  readonly count: number;
+  /**
+   * The store is an intact image, so it is still complete up to its purge watermarks. They may be all
+   * that shows that the records of an older image are dead.
+   */
+  readonly isWhole?: boolean;
+}
+
 /**
- * Resets a store after data loss, keeping the surviving records. It clears the purge watermarks,
- * invalidates the hash tree and secondary indexes, picks a new writer id, jumps the batch sequence
+ * Resets a store after data loss, keeping the surviving records. It clears the purge watermarks
+ * unless the store is whole, invalidates the hash tree and secondary indexes, picks a new writer id, jumps the batch sequence
  * and records the time of the loss. The reset takes effect when its last write is durable, and is
  * repeated if interrupted before then.
- * @param count accepted losses, including this one; the store itself may have no trace of earlier
- * jumps
  * @throws KvError KV_STORE_FAILED
  */
 export async function resetAfterDataLoss(
   storage: Storage,
   { random, clock }: Pick<NodeEnv, 'random' | 'clock'>,
-  count: number,
+  { count, isWhole = false }: AcceptedLoss,
 ): Promise<void> {
   // Only an interrupted reset for this same loss can have left a higher number. Jumping again from
   // there would overtake the next loss's sequence.
@@ -66,6 +73,7 @@ export async function resetAfterDataLoss(
       'KV_STORE_FAILED',
       'this store has lost data too many times; replace the node',
     );
+  if (!isWhole) await forget(storage, WATERMARKS);
   for (const range of FORGOTTEN) await forget(storage, range);
   const marker = markerKey(sequence);
   const operations: BatchOperation[] = [

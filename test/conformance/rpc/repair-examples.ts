@@ -39,6 +39,30 @@ export const REPAIR_EXAMPLES: readonly (readonly [RepairRequestBody, RepairReply
     { kind: 'settled', dropped: 0, until: undefined },
   ],
   [
+    {
+      kind: 'settle',
+      watermarks: [{ from: 3, to: 7, value: 5 }],
+      raise: {
+        cutOffs: [{ from: 3, to: 7, deletedMs: 5, expiredMs: version.ms }],
+        isNew: true,
+        boot: 2,
+      },
+      after: undefined,
+    },
+    { kind: 'settled', dropped: 0, until: undefined },
+  ],
+  [
+    { kind: 'list', slot: 1, after: undefined, parts: [] },
+    {
+      kind: 'listed',
+      copies: [],
+      unreadable: [],
+      watermarkMs: 0,
+      imageMs: version.ms,
+      until: undefined,
+    },
+  ],
+  [
     { kind: 'hashes', runs, pieces: 2 },
     { kind: 'hashes', hashes: Uint32Array.of(1, 2, 0xffff_ffff, 0), records: [0, 5_000_000_000] },
   ],

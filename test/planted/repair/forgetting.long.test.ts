@@ -3,16 +3,22 @@ import type { NodeId } from '../../../src/core/metadata/cluster-metadata.js';
 import { GroupRepairs } from '../../../src/node/repair/group-repair.js';
 import type * as PurgeRunModule from '../../../src/node/repair/purge-run.js';
 import { PurgeSchedule } from '../../../src/node/repair/purge-schedule.js';
+import { RepairReplica } from '../../../src/node/repair/repair-replica.js';
 import type { ScheduledFault } from '../../../src/sim/faults/fault.js';
 import { replacing } from '../../../src/sim/run/replacing.js';
 import { toHex } from '../../../src/stdx/bytes.js';
 import { DurableHlc } from '../../../src/store/hlc-service.js';
+import type * as ResetModule from '../../../src/store/loss/reset-after-data-loss.js';
 import { PurgeWatermarks } from '../../../src/store/purge-watermarks.js';
 import { Store } from '../../../src/store/store.js';
 import type * as WriteBatchModule from '../../../src/store/write-batch.js';
 import { expectCaught, inMethod, named } from '../../support/sim/find-violation.js';
 
-type Mistake = 'purged by age' | 'old hints are applied' | 'old writes are applied';
+type Mistake =
+  | 'purged by age'
+  | 'old hints are applied'
+  | 'old writes are applied'
+  | 'a rollback discards the cut-offs';
 
 const planted = vi.hoisted((): { mistake: Mistake | undefined } => ({ mistake: undefined }));
 
@@ -60,6 +66,15 @@ vi.mock('../../../src/store/write-batch.js', async (importOriginal) => {
   return { ...original, WriteBatch };
 });
 
+vi.mock('../../../src/store/loss/reset-after-data-loss.js', async (importOriginal) => {
+  const original = await importOriginal<typeof ResetModule>();
+  const resetAfterDataLoss: typeof original.resetAfterDataLoss = (storage, env, loss) => {
+    const discards = planted.mistake === 'a rollback discards the cut-offs';
+    return original.resetAfterDataLoss(storage, env, discards ? { count: loss.count } : loss);
+  };
+  return { ...original, resetAfterDataLoss };
+});
+
 type Added = Parameters<WriteBatchModule.WriteBatch['add']>[0];
 type AddedRecord = Added & { readonly pending: Extract<Added['pending'], { kind: 'merge' }> };
 
@@ -104,6 +119,29 @@ describe('with ever new keys, the simulator detects a purge of expired values th
   it('never comes, because it waits for the daily repair', async () => {
     const plant = inMethod(PurgeSchedule.prototype, 'dueOf', () => async () => undefined);
     await expectCaught({ ...CHURN, plant, rule: 'tombstones-pile-up' });
+  });
+
+  it('new owners know nothing of, because a plan gives them no cut-offs', async () => {
+    const plant = inMethod(
+      RepairReplica.prototype,
+      'handle',
+      (right) =>
+        function (this: RepairReplica, { body, ...request }, remainingMs) {
+          const sent = body.kind === 'settle' ? { ...body, raise: undefined } : body;
+          return right.call(this, { ...request, body: sent }, remainingMs);
+        },
+    );
+    const faults = [{ atMs: 90_000, fault: { kind: 'join' } }] as const;
+    await expectCaught({ ...CHURN, faults, plant, rule: 'floor-broken' });
+  });
+
+  it('an older image undoes, because a rollback of all owners discards the cut-offs', async () => {
+    const faults = ['n1', 'n2', 'n3'].map((node): ScheduledFault => ({
+      atMs: 100_000,
+      fault: { kind: 'restore', node, ageMs: node === 'n3' ? 85_000 : 0 },
+    }));
+    const plant = named(planted, 'a rollback discards the cut-offs');
+    await expectCaught({ ...CHURN, faults, plant, rule: 'acknowledged-write-lost' });
   });
 });
 

@@ -308,13 +308,34 @@ describe('the purge watermark', () => {
     expect(replicas.contents()).toEqual(['{t}a=v5', '{t}a=v5', '{t}a=v5']);
   });
 
-  it('of other owners does not purge a tombstone on an owner with a lower one, so late writes stay deleted', async () => {
+  it('of other owners reaches an owner before it purges by it, so late writes stay deleted', async () => {
     await replicas.putTombstone('a', 6, ALL);
     await replicas.raiseWatermark(10, [0, 1]);
+    let beforeRaise: readonly string[] = [];
+    replicas.before = async (_, request) => {
+      if (request.kind === 'hashes') beforeRaise = replicas.contents();
+    };
     await replicas.repair({ isWhole: false });
-    expect(replicas.contents()).toEqual(['', '', 'a=x6']);
+    expect(beforeRaise).toEqual(['', '', 'a=x6']);
+    expect(replicas.watermarkOf('a', 2)).toBe(10);
     await replicas.put('a', { ms: 5 }, [2]);
-    expect(replicas.contents()).toEqual(['', '', 'a=x6']);
+    expect(replicas.contents()).toEqual(['', '', '']);
+  });
+
+  it('of a disk image reaches the others only if all owners take part', async () => {
+    await replicas.raiseWatermark(10, [0]);
+    replicas.lost = [0];
+    await replicas.repair({ isWhole: false });
+    expect(replicas.watermarkOf('a', 1)).toBe(0);
+    await replicas.repair();
+    expect(replicas.watermarkOf('a', 1)).toBe(10);
+  });
+
+  it("of another owner is taken only as far as this owner's clock allows", async () => {
+    await replicas.raiseWatermark(10, [0]);
+    replicas.clocksMs[1] = purgePolicyOf(DEFAULT_SETTINGS).forgottenAgeMs + 4;
+    await replicas.repair();
+    expect([1, 2].map((replica) => replicas.watermarkOf('a', replica))).toEqual([4, 10]);
     await replicas.repair({ watermarkMs: 10 });
     await replicas.repair({ watermarkMs: 10 });
     expect(replicas.contents()).toEqual(['', '', '']);

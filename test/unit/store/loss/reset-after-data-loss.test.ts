@@ -16,7 +16,7 @@ it('a reset after data loss durably removes all purge watermarks', async () => {
     monotonicMs: () => 0,
     after: () => ({ cancel: () => undefined }),
   };
-  await resetAfterDataLoss(storage, { random: new SeededRandom(1), clock }, 1);
+  await resetAfterDataLoss(storage, { random: new SeededRandom(1), clock }, { count: 1 });
   disk.crash();
   expect(disk.keys('shard', WATERMARKS)).toEqual([]);
 });

@@ -840,7 +840,7 @@ export interface RepairBegun {
   readonly floors: readonly SlotFloor[];
   /** The owner lost data in these slots and has not fully recovered it. */
   readonly hasLost: boolean;
-  /** The owner answers RepairSpans, lists without reading values, and limits its own reading. */
+  /** Always set, because a driver that does not see it lists large slots in full. */
   readonly hasSpans: boolean;
   /** The owner is sending hints to an owner of these slots, or is receiving hints. */
   readonly hasHints: boolean;
@@ -862,7 +862,27 @@ export interface RepairSettle {
     | Uint8Array
     | undefined;
   /** Purges expired values, and reads no deletes. */
-  readonly onlyExpired?: boolean | undefined;
+  readonly onlyExpired?:
+    | boolean
+    | undefined;
+  /** Applied before the purge, and also in moving slots. */
+  readonly raise: CutOffRaise | undefined;
+}
+
+/** Cut-offs up to which a repair has made the receiver complete. */
+export interface CutOffRaise {
+  readonly cutOffs: readonly SlotCutOffs[];
+  /** No owner has them yet, so the receiver's own clock must allow them too. */
+  readonly isNew: boolean;
+  /** The receiver's boot number when the repair started. */
+  readonly boot: number;
+}
+
+export interface SlotCutOffs {
+  readonly from: number;
+  readonly to: number;
+  readonly deletedMs: number;
+  readonly expiredMs: number;
 }
 
 export interface RepairSettled {
@@ -888,7 +908,7 @@ export interface RepairHashed {
   readonly records: readonly number[];
 }
 
-/** Requests a page of a slot's spans. Only for an owner that reports `has_spans`. */
+/** Requests a page of a slot's spans. */
 export interface RepairSpans {
   readonly slot: number;
   /** The previous reply's `next`. Absent on the first request. */
@@ -971,6 +991,8 @@ export interface RepairListed {
   readonly unreadable: readonly Uint8Array[];
   /** The listings of as many leading further slots as fit. */
   readonly more: readonly RepairListed[];
+  /** The watermark of a disk image that the owner was rolled back to. `floor_ms` is then 0. */
+  readonly imageMs?: number | undefined;
 }
 
 export interface RepairFetch {
@@ -7301,7 +7323,7 @@ export const RepairBegun: MessageFns<RepairBegun> = {
 };
 
 function createBaseRepairSettle(): RepairSettle {
-  return { floors: [], after: undefined, onlyExpired: undefined };
+  return { floors: [], after: undefined, onlyExpired: undefined, raise: undefined };
 }
 
 export const RepairSettle: MessageFns<RepairSettle> = {
@@ -7314,6 +7336,9 @@ export const RepairSettle: MessageFns<RepairSettle> = {
     }
     if (message.onlyExpired !== undefined) {
       writer.uint32(24).bool(message.onlyExpired);
+    }
+    if (message.raise !== undefined) {
+      CutOffRaise.encode(message.raise, writer.uint32(34).fork()).join();
     }
     return writer;
   },
@@ -7353,6 +7378,161 @@ export const RepairSettle: MessageFns<RepairSettle> = {
             }
 
             message.onlyExpired = reader.bool();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.raise = CutOffRaise.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseCutOffRaise(): CutOffRaise {
+  return { cutOffs: [], isNew: false, boot: 0 };
+}
+
+export const CutOffRaise: MessageFns<CutOffRaise> = {
+  encode(message: CutOffRaise, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.cutOffs) {
+      SlotCutOffs.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.isNew !== false) {
+      writer.uint32(16).bool(message.isNew);
+    }
+    if (message.boot !== 0) {
+      writer.uint32(24).uint64(message.boot);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CutOffRaise {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCutOffRaise() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.cutOffs.push(SlotCutOffs.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.isNew = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.boot = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSlotCutOffs(): SlotCutOffs {
+  return { from: 0, to: 0, deletedMs: 0, expiredMs: 0 };
+}
+
+export const SlotCutOffs: MessageFns<SlotCutOffs> = {
+  encode(message: SlotCutOffs, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.from !== 0) {
+      writer.uint32(8).uint32(message.from);
+    }
+    if (message.to !== 0) {
+      writer.uint32(16).uint32(message.to);
+    }
+    if (message.deletedMs !== 0) {
+      writer.uint32(24).uint64(message.deletedMs);
+    }
+    if (message.expiredMs !== 0) {
+      writer.uint32(32).uint64(message.expiredMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SlotCutOffs {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSlotCutOffs() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.from = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.to = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.deletedMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.expiredMs = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -8173,7 +8353,7 @@ export const ListedCopy: MessageFns<ListedCopy> = {
 };
 
 function createBaseRepairListed(): RepairListed {
-  return { copies: [], floorMs: 0, until: undefined, unreadable: [], more: [] };
+  return { copies: [], floorMs: 0, until: undefined, unreadable: [], more: [], imageMs: undefined };
 }
 
 export const RepairListed: MessageFns<RepairListed> = {
@@ -8192,6 +8372,9 @@ export const RepairListed: MessageFns<RepairListed> = {
     }
     for (const v of message.more) {
       RepairListed.encode(v!, writer.uint32(42).fork()).join();
+    }
+    if (message.imageMs !== undefined) {
+      writer.uint32(48).uint64(message.imageMs);
     }
     return writer;
   },
@@ -8247,6 +8430,14 @@ export const RepairListed: MessageFns<RepairListed> = {
             }
 
             message.more.push(RepairListed.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.imageMs = longToNumber(reader.uint64());
             continue;
           }
         }
