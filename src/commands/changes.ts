@@ -48,6 +48,8 @@ A cursor file says what was printed. If the reader of a pipe fails, those change
 
   protected override readonly follows = true;
 
+  protected override readonly describesFirst = true;
+
   async run(): Promise<void> {
     const { flags, metadata } = await this.parse(Changes);
     const { snapshot, history, follow } = flags;

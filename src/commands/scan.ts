@@ -69,6 +69,8 @@ A scan that stops early prints a cursor from which to continue. --timeout applie
 
   protected override readonly follows = true;
 
+  protected override readonly describesFirst = true;
+
   async run(): Promise<void> {
     const { flags, args } = await this.parse(Scan);
     const options = optionsOf(args.prefix, flags);

@@ -13,10 +13,8 @@ export const ERROR_REASONS = [
   // A caller was refused. A spare is a node that is not a member, so no range depends on it.
   ...['tls-required', 'login-required', 'wrong-password', 'bad-certificate', 'bad-subject'],
   ...['login-revoked', 'spare-revoked'],
-  // The node's release is too old for the request.
-  'older-release',
-  ...['missing-method', 'unknown-action', 'lacks-modes', 'lacks-limits', 'lacks-compression'],
-  ...['lacks-objects', 'lacks-hosts', 'lacks-in-place', 'lacks-feed'],
+  // The other end's release is too old for any request, or lacks this one's method.
+  ...['older-release', 'missing-method'],
   // A file was refused.
   ...['first-row-too-large'],
 ] as const;

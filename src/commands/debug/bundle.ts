@@ -15,7 +15,7 @@ import { formatSize } from '../../stdx/size.js';
 export default class DebugBundle extends ClientCommand {
   static override readonly summary = 'write an archive of the cluster state for a bug report';
 
-  static override readonly description = `Collects the status, ring, gossip and plans, and the events, jobs, storage figures, settings and metrics of every node that responds. One reachable node is enough. bundle.json in the archive lists what is missing and why. Nodes older than 0.4.0 send no settings or metrics.
+  static override readonly description = `Collects the status, ring, gossip and plans, and the events, jobs, storage figures, settings and metrics of every node that responds. One reachable node is enough. bundle.json in the archive lists what is missing and why.
 
 The archive holds no keys, values, passwords, private keys or audit records, and quoted text is removed from messages. It does hold addresses, paths, and the names of nodes, namespaces and users.`;
 

@@ -8,9 +8,9 @@ import { queryNodes } from '../../cli/each-node.js';
 import { durationFlag } from '../../cli/flags.js';
 import { timeText } from '../../cli/output/lines.js';
 import { cleanText } from '../../cli/output/show-key.js';
-import { badUsage, KvError } from '../../core/errors.js';
-import { isMissingMethod } from '../../core/features.js';
+import { badUsage } from '../../core/errors.js';
 import { PROFILE_MS, profileRefusal } from '../../core/views/slow-views.js';
+import { assert } from '../../stdx/assert.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatSize } from '../../stdx/size.js';
 
@@ -88,22 +88,12 @@ The node stands still while the profile starts, however short it is: for 0.1 to 
   async #take(client: KvClient, node: string, durationMs: number): Promise<Uint8Array> {
     const { responses } = await queryNodes(client, node, async ({ name, endpoint }) => {
       await this.#announce(name, durationMs);
-      return await client
-        .askNode(
-          endpoint,
-          async (one, ms) => await one.profile?.(durationMs, ms + DEADLINE_FACTOR * durationMs),
-        )
-        .catch((error: unknown) => {
-          if (!isMissingMethod(error)) throw error;
-        });
+      return await client.askNode(
+        endpoint,
+        async (one, ms) => await one.profile?.(durationMs, ms + DEADLINE_FACTOR * durationMs),
+      );
     });
-    if (responses[0] !== undefined) return gunzipSync(responses[0]);
-    throw new KvError(
-      'KV_PLAN_REFUSED',
-      `${node} runs an older version of kv that takes no profiles: upgrade it`,
-      {
-        hints: ['kv cluster upgrade'],
-      },
-    );
+    assert(responses[0] !== undefined, 'a gRPC connection has every admin method');
+    return gunzipSync(responses[0]);
   }
 }

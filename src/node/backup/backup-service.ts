@@ -2,7 +2,6 @@ import { checkBackupSpec, type BackupSpec } from '../../core/backup/backup-spec.
 import type { BackupResult, BackupCall, BackupJobView } from '../../core/backup/backup-views.js';
 import { checkSchedule, firstDueMs, type BackupSchedule } from '../../core/backup/schedule.js';
 import { KvError } from '../../core/errors.js';
-import { waitsForUpgrade } from '../../core/features.js';
 import { canonicalJson } from '../../core/metadata/canonical-json.js';
 import type { Member } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
@@ -271,7 +270,6 @@ export class BackupService {
       call,
       request.step === 'poll' ? POLL_MS : STEP_MS,
     );
-    if (reply.kind === 'too-old') throw waitsForUpgrade([name]);
     if (reply.kind === 'failed') throw reply.error;
     return decodePartReply(reply.response);
   }

@@ -11,8 +11,7 @@ import type { ContextParts, HandleAdminCall } from '../services.js';
 export type ForwardResult =
   | { readonly kind: 'response'; readonly response: Uint8Array }
   /** The target node returned an error or was unreachable. */
-  | { readonly kind: 'failed'; readonly error: KvError }
-  | { readonly kind: 'too-old'; readonly node: string };
+  | { readonly kind: 'failed'; readonly error: KvError };
 
 /** The local admin handler and the services used to reach peers. */
 export interface ForwarderParts extends ContextParts<'ownId' | 'metadata' | 'liveness' | 'peers'> {

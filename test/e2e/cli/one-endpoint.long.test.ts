@@ -224,19 +224,21 @@ describe('a cluster with only one reachable address', () => {
 
   for (const row of IN_TURN) it(`supports kv ${row[0]}`, () => check(row));
 
-  it('stages a new node, with enough data to make streaming slow', async () => {
-    const client = connect({
-      endpoints: [tunnel.endpoint],
-      dialTimeoutMs: undefined,
-      timeoutMs: undefined,
+  describe('with a staged node, and enough data to make streaming slow', () => {
+    beforeAll(async () => {
+      const client = connect({
+        endpoints: [tunnel.endpoint],
+        dialTimeoutMs: undefined,
+        timeoutMs: undefined,
+      });
+      const keys = Array.from({ length: 16 }, (_, i) => utf8Encode(`large-${i}`));
+      await Promise.all(keys.map((key) => client.put(key, new Uint8Array(256 * 1024))));
+      client.close();
+      await cluster.start('n4');
     });
-    const keys = Array.from({ length: 16 }, (_, i) => utf8Encode(`large-${i}`));
-    await Promise.all(keys.map((key) => client.put(key, new Uint8Array(256 * 1024))));
-    client.close();
-    await cluster.start('n4');
-  });
 
-  for (const row of PLAN_ROWS) it(`supports kv ${row[0]}`, () => check(row));
+    for (const row of PLAN_ROWS) it(`supports kv ${row[0]}`, () => check(row));
+  });
 
   it('is tested with every command that contacts a cluster', () => {
     const manifest = JSON.parse(readFileSync(`${ROOT}/oclif.manifest.json`, 'utf8')) as {

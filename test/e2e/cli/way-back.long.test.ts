@@ -1,6 +1,6 @@
 import { afterAll, expect, it, onTestFinished } from 'vitest';
 import { connect } from '../../../src/cli/connect.js';
-import { earlierBuild, LAST_RELEASE, RELEASES } from '../../support/processes/earlier-build.js';
+import { earlierBuild, RELEASES } from '../../support/processes/earlier-build.js';
 import { startNode, startOtherBuild } from '../../support/processes/real-node.js';
 import { TerminalSession } from '../../support/processes/terminal-session.js';
 import { WarmStage } from '../../support/processes/warm-stage.js';
@@ -17,8 +17,8 @@ const LIMIT = {
 } as const;
 
 it('a command says that it ends the way back before it does, and only then', async () => {
-  // A cluster that this release creates has no way back.
-  const launcher = await earlierBuild(RELEASES[LAST_RELEASE]);
+  // This release and the last create a cluster in the newest format.
+  const launcher = await earlierBuild(RELEASES['0.8.0']);
   await (await startOtherBuild(stage, 'n1', { launcher, flags: ['--init'] })).process.stop();
   const n1 = await startNode(stage, 'n1');
   const n2 = await startNode(stage, 'n2', ['--join', n1.ready.listen]);

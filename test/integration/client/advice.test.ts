@@ -30,7 +30,6 @@ async function refusalsOf(
   ])) as KvError[];
 }
 
-// These are the sentences of release 0.7.0.
 it.each<[ErrorCode, string, string]>([
   ['KV_FORBIDDEN', 'this node requires a login: pass --cert, or --user with a password', 'tls.key'],
   ['KV_FORBIDDEN', 'the router refused this client: expired. Check --cert, or ask', 'tls.cert'],

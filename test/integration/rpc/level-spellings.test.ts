@@ -14,7 +14,7 @@ it("a flag takes Cassandra's spelling of every level, and quotes a wrong one as 
   expect(() => knownLevel('LOCAL_QUORM')).toThrow(/"LOCAL_QUORM" \(did you mean local-quorum/);
 });
 
-it('the library sends the spelling that older nodes know', () => {
+it('the library sends the canonical spelling', () => {
   const writes = [{ kind: 'delete', key }] as const;
   expect(transactRequest({ conditions: [], writes }, {}, { level: 'SERIAL' }).level).toBe('serial');
 });

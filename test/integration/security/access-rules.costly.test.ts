@@ -86,7 +86,7 @@ const ROWS: readonly Row[] = [
   ['Admin/ChangeNamespace', OPERATORS, { action: 'create', name: 'orders' }],
   ['Admin/ChangeNamespace', OPERATORS, { action: 'alter', name: 'default' }],
   ['Admin/ChangeNamespace', ORDERS_OPERATORS, { action: 'drop', name: 'orders' }],
-  // The suffixes of an action only make older nodes refuse it, so they must not decide a right.
+  // A node ignores the suffixes of an action, so they must not decide a right.
   ...['alter', 'alter-with-limits', 'alter-with-limits-with-compression'].flatMap((action) =>
     ALTERATIONS.map(([allowed, fields]): Row => [
       'Admin/ChangeNamespace',

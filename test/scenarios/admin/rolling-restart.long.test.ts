@@ -291,7 +291,7 @@ describe('a rolling restart', () => {
     expect(operator.stopped).toEqual([...ALL, ...ALL]);
     const { namespaces, minFormat } = operator.cluster.view('n1').metadata;
     expect(namespaces).toHaveLength(1);
-    // The first release reads format 4.
+    // A restart must not end the way back.
     expect(minFormat).toBeLessThanOrEqual(4);
   });
 

@@ -37,7 +37,7 @@ async function finish(): Promise<void> {
   await cluster.planEnds();
 }
 
-/** Proposes an entry as a node of release 0.2.0 would, without the checks of the admin service. */
+/** Proposes an entry without the checks of the admin service. */
 async function propose(change: MetadataChange): Promise<unknown> {
   return await cluster.at('n1').node.metadata.change(() => change, 5_000);
 }

@@ -10,8 +10,8 @@ const SMALL = Array.from({ length: 900 }, (_, i) => `small${i}`);
 class Move {
   cluster!: ChangingCluster;
   readonly sent = { inLogOrder: 0, byKey: 0 };
-  /** Nodes that ignore the request for their log, as release 0.7.0 does. */
-  older: readonly string[] = [];
+  /** Nodes that decline the request for their log. */
+  declining: readonly string[] = [];
 
   static async open(size = 3): Promise<Move> {
     const move = new Move();
@@ -32,8 +32,8 @@ class Move {
 
   readonly #counting: LinkFault = (link) => ({
     repair: async (request, remainingMs) => {
-      const isOlder = this.older.includes(link.remote()?.name ?? '');
-      const reply = await link.repair(isOlder ? withoutLog(request) : request, remainingMs);
+      const declines = this.declining.includes(link.remote()?.name ?? '');
+      const reply = await link.repair(declines ? withoutLog(request) : request, remainingMs);
       if (reply.kind === 'scanned')
         this.sent[reply.log ? 'inLogOrder' : 'byKey'] += reply.copies.length;
       if (reply.kind === 'fetched') this.sent.byKey += reply.records.filter(Boolean).length;
@@ -64,9 +64,9 @@ describe('sources that give much of their small values', () => {
     expect(move.sent.byKey).toBeLessThan(move.sent.inLogOrder / 2);
   });
 
-  it('leave the share of an older release to the copy by key', async () => {
+  it('leave the share of a source that declines to the copy by key', async () => {
     const move = await Move.open();
-    move.older = ['n2'];
+    move.declining = ['n2'];
     await move.cluster.join('new');
     await move.cluster.change('n1', { action: 'commit' });
     const held = await move.ended('new');

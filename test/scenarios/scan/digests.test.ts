@@ -54,10 +54,9 @@ it('a scan at level `all` reads the value of every replica', async () => {
   expect(sentValues(cluster)).toBe(2);
 });
 
-describe.each([false, true])('with peers that ignore the request for digests: %s', (isOlder) => {
+describe('with replicas that differ', () => {
   it('a scan returns what its nearest replica has missed', async () => {
     const cluster = await ScanCluster.of(2);
-    cluster.ignoresDigests = isOlder;
     const [kv, one] = [cluster.via('n2'), { level: 'one' }];
     await cluster.fill(['{t}a', '{t}b', '{t}d', '{t}e'], valueOf('old'));
     cluster.deaf = 'n1';
@@ -70,12 +69,11 @@ describe.each([false, true])('with peers that ignore the request for digests: %s
       const found = await scan(cluster, name, { tag: 't' });
       expect(found).toEqual(['{t}a=old', '{t}b=new', '{t}c=new', '{t}e=old']);
     }
-    expect(sentValues(cluster)).toBe(isOlder ? 4 : 2);
+    expect(sentValues(cluster)).toBe(2);
   });
 
   it('a scan merges a sibling that is older than its nearest one', async () => {
     const cluster = await ScanCluster.of(2);
-    cluster.ignoresDigests = isOlder;
     const where = await cluster.addNamespace({ mode: 'siblings', defaultLevel: 'quorum' });
     for (const name of ['n1', 'n2']) {
       cluster.deaf = name === 'n1' ? 'n2' : 'n1';

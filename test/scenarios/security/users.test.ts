@@ -149,7 +149,7 @@ describe('a change of a user', () => {
 });
 
 describe('the metadata log', () => {
-  it('names authors only once security is in use, so that older nodes can read it', async () => {
+  it('names authors only once security is in use, so that the log keeps its format', async () => {
     await addNamespace('before');
     expect(cluster.view('n1').metadata.minFormat).toBe(2);
     await change(CREATE);

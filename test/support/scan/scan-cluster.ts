@@ -21,8 +21,6 @@ export class ScanCluster extends ChangingCluster {
   deaf: string | undefined;
   /** The pages that replicas sent to other nodes. */
   readonly sent: { readonly by: string; readonly bytes: number }[] = [];
-  /** Makes the peers ignore `digestRuns`, as those of release 0.4.0 do. */
-  ignoresDigests = false;
   /** Runs before a request for a page leaves for a peer. */
   beforePage: ((body: PageRequestBody) => Promise<void>) | undefined;
   #clients = 0;
@@ -100,9 +98,7 @@ export class ScanCluster extends ChangingCluster {
     };
     link.repair = async (request, remainingMs) => {
       if (this.beforePage && request.body.kind === 'page') await this.beforePage(request.body);
-      const isOlder = this.ignoresDigests && request.body.kind === 'page';
-      const body = isOlder ? { ...request.body, digestRuns: [] } : request.body;
-      const reply = await repair({ ...request, body }, remainingMs);
+      const reply = await repair(request, remainingMs);
       if (reply.kind === 'paged') this.sent.push({ by: host, bytes: repairReplyBytes(reply) });
       return reply;
     };

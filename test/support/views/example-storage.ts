@@ -57,7 +57,7 @@ const n1: StorageView = {
   recovery: undefined,
 };
 
-/** A healthy node, a node on an older release, and a node with every possible problem. */
+/** A healthy node, a node with few figures, and a node with every possible problem. */
 export const exampleStorage: readonly StorageView[] = [
   n1,
   {

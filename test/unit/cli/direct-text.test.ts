@@ -18,7 +18,7 @@ it('does not count an operation as direct if it fell back on another node', () =
   );
 });
 
-it('does not take the operations of an older node for direct ones', () => {
+it('does not take unexplained operations for direct ones', () => {
   const limited = { reads: 10, indirect: [{ reason: 'limit', operations: 10 }] };
   expect(textOf({ reads: 100 }, limited)).toMatch(/^0% .* rate limit/);
 });

@@ -21,16 +21,10 @@ const encoded = (view: DescribeResponse): Buffer =>
 const WHOLE_BYTES = encoded(first).length;
 
 /** Checks that the client ends with the node's view, and returns the bytes in both directions. */
-async function refresh(
-  known: KnownDescription,
-  view: DescribeView,
-  isOld = false,
-): Promise<number> {
+async function refresh(known: KnownDescription, view: DescribeView): Promise<number> {
   let bytes = 0;
   const restored = await known.describe((request) => {
-    const sent = DescribeRequest.encode(
-      isOld ? { ...request, knownDigests: undefined } : request,
-    ).finish();
+    const sent = DescribeRequest.encode(request).finish();
     const response = encoded(allSteps(withoutKnownParts(view, DescribeRequest.decode(sent))));
     bytes = sent.length + response.length;
     return Promise.resolve(DescribeResponse.decode(response));
@@ -61,12 +55,12 @@ describe('a refresh of 1,200 members', () => {
     expect(await refresh(known, first)).toBeLessThan(maxBytes);
   });
 
-  it('alternates between old and new nodes without fetching the tokens again', async () => {
-    const known = new KnownDescription();
-    await refresh(known, first, true);
-    await refresh(known, first);
-    expect(await refresh(known, first, true)).toBeLessThan(0.7 * WHOLE_BYTES);
-    expect(await refresh(known, first)).toBeLessThan(400);
+  it('omits only the tokens for a caller that names its epoch instead of digests', () => {
+    const request = { knownClusterId: first.clusterId, knownEpoch: first.epoch };
+    const response = allSteps(withoutKnownParts(first, request));
+    expect(response.tokensOmitted).toBe(true);
+    expect(response.nodes).toHaveLength(first.nodes.length);
+    expect(encoded(response).length).toBeLessThan(0.7 * WHOLE_BYTES);
   });
 
   it("reuses the node's list until liveness changes", () => {

@@ -90,7 +90,7 @@ it('a sorted run looks up only the keys that the store has, and keeps newer reco
   expect(await under.textOf(NAMES[399])).toBe('run');
 });
 
-it('a tombstone whose key is a Buffer, as an older peer sends it, deletes that key', async () => {
+it('a tombstone whose key is a Buffer, as a unary repair carries it, deletes that key', async () => {
   await under.apply({ key: 'k', ms: 1 });
   const { record } = mutation({ key: 'k', ms: 5, tombstone: true });
   await under.store.applyRun([checkCopy({ dataKey: Buffer.from(dataKeyOf('k')), record })], {});

@@ -95,8 +95,6 @@ function bodyOf(forwarded: ForwardResult): ForwardResponse['body'] {
       // The client's channel handles a notice, and does not look inside a response.
       if (isNotice(forwarded.error)) throw forwarded.error;
       return { $case: 'failed', value: errorToMessage(forwarded.error) };
-    case 'too-old':
-      return { $case: 'tooOld', value: forwarded.node };
     default:
       return unreachable(forwarded);
   }

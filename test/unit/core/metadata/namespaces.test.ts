@@ -152,7 +152,7 @@ describe('dropping a namespace', () => {
 });
 
 describe('the metadata format', () => {
-  it('stays at 1 until a namespace is created, so older releases can read it', () => {
+  it('stays at 1 until a namespace is created', () => {
     const before = clusterOfSize(3);
     expect(before.minFormat).toBe(1);
     expect(withOrders().minFormat).toBe(2);

@@ -38,7 +38,7 @@ describe('a plan that forgets nodes', () => {
     expect(minFormat).toBe(4);
   });
 
-  it('stays final in a snapshot, which older releases cannot read', () => {
+  it('stays final in a snapshot', () => {
     const final = decodeSnapshot(encodeSnapshot(forget(prepared, 2, 3)));
     expect(final).toEqual(forget(prepared, 2, 3));
     expect(final.minFormat).toBe(7);

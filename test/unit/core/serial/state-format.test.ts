@@ -110,7 +110,7 @@ describe('serial messages', () => {
       expect(() => decodeReplyBody(bytes.subarray(0, end))).toThrow(BadFrame);
   });
 
-  it('append a range and its page, so that release 0.2.0 can ignore them', () => {
+  it('append a range and its page', () => {
     const range = {
       gte: new Uint8Array(9),
       lt: new Uint8Array(12),

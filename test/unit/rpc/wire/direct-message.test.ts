@@ -25,19 +25,6 @@ it("carries the replicas' times to a node", () => {
   expect(requestIn(timedFrame())).toMatchObject(TIMED);
 });
 
-it('ignores the times that a client of release 0.7.0 took from its own clock', () => {
-  const frame = timedFrame();
-  const ops = frame.ops.map(({ direct, fallback, ...op }) => ({
-    direct: direct && { ...direct, replicasTookUs: undefined, waitedUs: 110_000 },
-    fallback: fallback && { ...fallback, replicasTookUs: 0, lostUs: 110_000 },
-    ...op,
-  }));
-  expect(requestIn({ ...frame, ops })).toMatchObject({
-    direct: { waitedMs: undefined },
-    fallback: { lostMs: 0 },
-  });
-});
-
 it("carries a node's stall and vote to its client", () => {
   const vote = { ms: 7, logical: 1, writerHi: 2, writerLo: 3 };
   const direct = { declined: undefined, checksum: 3, needed: 0, nowMs: 5, stalledMs: 120.5, vote };
