@@ -260,7 +260,7 @@ const leaveFeed: Leave = async (upgrade) => {
   return async () => {
     expect(await changes('--history')).toMatchObject(history);
     await upgrade.command('put upgraded new -n fed');
-    expect(await changes('--cursor-file cursor')).toMatchObject([
+    expect(await changes('--cursor-file cursor --accept-pipe-loss')).toMatchObject([
       { change: 'put', key: 'unread', value: 'old' },
       { change: 'put', key: 'upgraded', value: 'new' },
     ]);

@@ -97,7 +97,14 @@ async function openTable(input: Input, format: FileFormat, options: SourceOption
       quote ??
       options.escape ??
       options.decimal;
-    if (forCsv === undefined) return await openJson(input, { format, rows, keys, entries });
+    if (forCsv === undefined)
+      return await openJson(input, {
+        format,
+        rows,
+        keys,
+        entries,
+        ignoredFields: options.ignoredFields,
+      });
     throw badUsage(`${input.name} is JSON: remove the flags that are for CSV`);
   }
   const forJson = entries === true ? '--entries' : rows === undefined ? undefined : '--rows';

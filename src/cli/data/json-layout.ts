@@ -58,7 +58,7 @@ export interface RowSearch {
   readonly keys: readonly string[] | undefined;
   /** The writer may wait for a response, so only the first object is read ahead. */
   readonly isBatch?: boolean;
-  /** The fields that a batch may have beside its array. */
+  /** The fields that may stand beside an array of records. */
   readonly ignoredFields?: readonly string[] | undefined;
 }
 
@@ -83,7 +83,8 @@ export async function findWrapper(input: Input, search: RowSearch): Promise<Wrap
   const doubt = (problem: string): never => {
     throw new RowError(`${array} seems to hold the rows, but ${problem}: name them with --rows`);
   };
-  if (search.isBatch === true)
+  // Records take no field from around them. An export of etcd has its own checks.
+  if (search.keys === undefined && (search.isBatch === true || formatPath(path) !== 'kvs'))
     return {
       onField: (name) => {
         if (name !== path[0] && search.ignoredFields?.includes(name) !== true)

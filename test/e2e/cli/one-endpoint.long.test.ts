@@ -66,7 +66,7 @@ const GROUPS: readonly (readonly Row[])[] = [
     ['put k milk -n carts', 0, /^k written/],
     ['put k eggs -n carts', 0, /^k written/],
     ['siblings show k -n carts', 0, /milk[^]*eggs/],
-    ['siblings resolve k --keep 1 -n carts', 0, /\bk\b/],
+    ['siblings resolve k --keep 1 -n carts --causal-context 00', 4, /context/],
   ],
   [
     ['backup create BACKUPS', 0, /is complete[^]*n3/],

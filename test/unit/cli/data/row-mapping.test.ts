@@ -17,6 +17,12 @@ describe('an unknown field of a record', () => {
     },
   );
 
+  it('is refused beside their array too', async () => {
+    const content = '{"ttl":"1h","items":[{"key":"a","value":"b"}]}';
+    await expect(read(content, RECORDS)).rejects.toThrow('"ttl" beside');
+    expect(await read(content, { ignoredFields: ['ttl'], ...RECORDS })).toEqual(['a b']);
+  });
+
   it('cannot be ignored in a row that is stored whole', async () => {
     await expect(read('sku,pin\n1,2', { ignoredFields: ['pin'] })).rejects.toThrow('needs --value');
   });
