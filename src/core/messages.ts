@@ -134,6 +134,8 @@ export interface AssignRequest {
   readonly write: Uint8Array;
   /** Replaces the write's TTL. */
   readonly expiresAtMs?: number | undefined;
+  /** With less time than this left, the owner refuses, because the next one has been asked. */
+  readonly reservedMs?: number | undefined;
 }
 
 export type DataRequest =

@@ -107,9 +107,10 @@ export function applyWrite(
   };
 }
 
-/** Returns the dot of a put that the set has already applied, if it still remembers the put. */
+/** Returns the newest dot of a put that the set has already applied, if it still remembers the put. */
 export function dotOfRequest(set: SiblingSet, request: string): Version | undefined {
-  return [...set.values, ...set.receipts].find((one) => one.request === request)?.dot;
+  const isCopy = (one: Receipt): boolean => one.request === request;
+  return (set.values.findLast(isCopy) ?? set.receipts.findLast(isCopy))?.dot;
 }
 
 /** Drops expired values. The clock still covers their dots, so no merge restores them. */
@@ -120,15 +121,21 @@ export function withoutExpired(set: SiblingSet, nowMs: number): SiblingSet {
 
 /**
  * Returns the values that a reader sees, oldest first. A put that was retried on another owner has
- * several dots. It appears once, and not at all when any of its dots was replaced or has expired.
+ * several dots. It appears once, under the newest, which is the one that its writer was told. It does
+ * not appear at all when any of its dots was replaced or has expired.
  */
 export function visibleValues(set: SiblingSet, nowMs: number, formerMs = 0): readonly Sibling[] {
   const live = set.values.filter(
     (one) => !isExpired(one, nowMs) && !expiredFormerly(one.dot, one.expiresAtMs, formerMs),
   );
-  return withoutReplacedRetries(live, [...set.receipts, ...set.values]).filter(
-    ({ request }, i, all) => all.findIndex((one) => one.request === request) === i,
-  );
+  const byRequest = new Map<string, Sibling>();
+  for (const one of withoutReplacedRetries(live, [...set.receipts, ...set.values])) {
+    const older = byRequest.get(one.request);
+    byRequest.delete(one.request);
+    // The older copy expires first, and ends both.
+    byRequest.set(one.request, older === undefined ? one : { ...older, dot: one.dot });
+  }
+  return [...byRequest.values()];
 }
 
 /** Counts the distinct writers of some dots. */

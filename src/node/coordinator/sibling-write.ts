@@ -58,6 +58,8 @@ interface Attempt extends AttemptProgress {
   readonly untried: number[];
   readonly sentAtMs: (number | undefined)[];
   readonly replies: (TimedReply | undefined)[];
+  /** The set from the owner that was asked last, among those that have assigned a dot. */
+  assigned?: { readonly record: StoredRecord; readonly sentAtMs: number };
 }
 
 /**
@@ -65,7 +67,9 @@ interface Attempt extends AttemptProgress {
  *
  * One owner assigns the dot, syncs and returns its whole set. The set is then replicated like any
  * write, with the same levels, fencing and hints. If the owner fails or is slow, the next one is
- * asked. Both may assign a dot, but readers recognise the request id and see the value once.
+ * asked. Both may assign a dot, but readers recognise the request id and see the value once,
+ * under the newest dot. That must be the version which the client is told. So an owner assigns no dot
+ * once the next has been asked, and the last one's response is awaited.
  */
 export class SiblingWriteOperation implements TimedOperation, Waiter {
   readonly requestKind = 'write';
@@ -119,8 +123,10 @@ export class SiblingWriteOperation implements TimedOperation, Waiter {
     const { trace } = this.#task;
     // This write keeps waiting for a late owner, but the next ones avoid it.
     const { nextMs } = hedging.evaluate(attempt, this, trace ? [trace] : []);
-    if (clock.monotonicMs() >= this.#nextOwnerAtMs) this.#sendNext(attempt);
-    else this.#context.timers.set(this.#timer, Math.min(this.#nextOwnerAtMs, nextMs));
+    if (clock.monotonicMs() < this.#nextOwnerAtMs)
+      this.#context.timers.set(this.#timer, Math.min(this.#nextOwnerAtMs, nextMs));
+    else if (attempt.assigned === undefined) this.#sendNext(attempt);
+    else this.#replicate(attempt, attempt.assigned.record);
   }
 
   isAwaited(replica: number): boolean {
@@ -208,20 +214,24 @@ export class SiblingWriteOperation implements TimedOperation, Waiter {
     const replica = timedOut ? undefined : attempt.untried.shift();
     if (replica !== undefined) {
       const nowMs = clock.monotonicMs();
+      const isLast = attempt.untried.length === 0 || attempt.sentAtMs[replica] !== undefined;
       this.#nextOwnerAtMs = Math.min(deadlineMs, nowMs + SLOW_OWNER_MS);
       attempt.sentAtMs[replica] = nowMs;
+      attempt.replies[replica] = undefined;
       timers.set(this.#timer, Math.min(this.#nextOwnerAtMs, hedging.lateAtMs(attempt, this)));
-      this.#send(attempt, replica);
+      this.#send(attempt, replica, isLast ? 0 : Math.floor(deadlineMs - this.#nextOwnerAtMs));
     } else if (!timedOut && attempt.replies.some((_, i) => isPending(attempt, i))) {
       this.#nextOwnerAtMs = deadlineMs;
       timers.set(this.#timer, deadlineMs);
     } else this.#fail(noOwner(outcomesOf(this.#context, attempt), timedOut));
   }
 
-  #send(attempt: Attempt, replica: number): void {
+  #send(attempt: Attempt, replica: number, reservedMs: number): void {
     const { router, clock, reportCorrupt } = this.#context;
     const { trace } = this.#task;
-    const { request, route, dataKey } = attempt;
+    const { route, dataKey } = attempt;
+    const request = { reservedMs: reservedMs || undefined, ...attempt.request };
+    const sentAtMs = attempt.sentAtMs[replica]!;
     const { nodeId } = attempt.plan.replicas[replica]!;
     const step = trace?.begin(router.nameOf(nodeId), 'assign dot');
     router.send(nodeId, { request, remainingMs: this.#remainingMs() }, (reply) => {
@@ -233,9 +243,31 @@ export class SiblingWriteOperation implements TimedOperation, Waiter {
       attempt.replies[replica] = { reply, atMs: clock.monotonicMs() };
       const verified = verifyReply(dataKey, reply);
       if (step !== undefined) trace?.end(step, noteOfRead(verified));
-      if (verified.record === undefined) this.#onRefusal(attempt, reply);
-      else this.#replicate(attempt, verified.record);
+      const { record } = verified;
+      if (record !== undefined && sentAtMs >= (attempt.assigned?.sentAtMs ?? sentAtMs))
+        attempt.assigned = { record, sentAtMs };
+      if (attempt.assigned !== undefined) this.#onAssigned(attempt, attempt.assigned);
+      else if (reservedMs > 0 && isRefusedAsLate(reply, clock.monotonicMs() - sentAtMs))
+        this.#onLate(attempt, replica);
+      else this.#onRefusal(attempt, reply);
     });
+  }
+
+  /** Waits for an owner that was asked later, but leaves half of the time for the replication. */
+  #onAssigned(attempt: Attempt, { record, sentAtMs }: NonNullable<Attempt['assigned']>): void {
+    if (!attempt.sentAtMs.some((ms = 0, i) => ms > sentAtMs && isPending(attempt, i))) {
+      this.#replicate(attempt, record);
+      return;
+    }
+    this.#nextOwnerAtMs = this.#task.deadlineMs - this.#remainingMs() / 2;
+    this.#context.timers.set(this.#timer, this.#nextOwnerAtMs);
+  }
+
+  /** The owner works, so it gets another turn if the others do not respond. */
+  #onLate(attempt: Attempt, replica: number): void {
+    attempt.untried.push(replica);
+    const isAwaiting = attempt.replies.some((_, i) => isPending(attempt, i));
+    if (!isAwaiting || this.#nextOwnerAtMs === this.#task.deadlineMs) this.#sendNext(attempt);
   }
 
   #onRefusal(attempt: Attempt, reply: DataReply): void {
@@ -311,6 +343,10 @@ export class SiblingWriteOperation implements TimedOperation, Waiter {
 
 function isPending({ sentAtMs, replies }: Attempt, replica: number): boolean {
   return sentAtMs[replica] !== undefined && replies[replica] === undefined;
+}
+
+function isRefusedAsLate(reply: DataReply, tookMs: number): boolean {
+  return reply.kind === 'failed' && reply.code === 'KV_OVERLOADED' && tookMs >= SLOW_OWNER_MS;
 }
 
 function finalRefusal(reply: DataReply): KvError | undefined {

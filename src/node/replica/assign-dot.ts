@@ -4,6 +4,7 @@ import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { decodeSiblingWrite } from '../../core/siblings/set-codec.js';
 import type { HlcService } from '../../core/version/hlc.js';
 import type { RecordHead, StoredRecord } from '../../core/version/record.js';
+import type { Clock } from '../../env/clock.js';
 import { assert } from '../../stdx/assert.js';
 import {
   DotAssignment,
@@ -24,6 +25,7 @@ export interface AssigningStore {
 }
 
 interface AssignParts {
+  readonly clock: Clock;
   readonly store: AssigningStore;
   readonly hlc: Pick<HlcService, 'issue'>;
   readonly expiry: ExpiryClock;
@@ -45,11 +47,11 @@ type AssignOutcome =
 
 /** Applies a client's write on this owner. Reports the whole set only once it is durable. */
 export function assignDot(
-  { store, hlc, expiry, isReadElsewhere, isCopy }: AssignParts,
+  { clock, store, hlc, expiry, isReadElsewhere, isCopy }: AssignParts,
   { request, view, token, deadlineMs }: AssignTask,
   done: (outcome: AssignOutcome) => void,
 ): void {
-  const { namespace, key } = request;
+  const { namespace, key, reservedMs } = request;
   const write = decodeSiblingWrite(request.write);
   const found = view.metadata.namespaces.find(({ id }) => id === namespace);
   if (write === undefined || found?.mode !== 'siblings') {
@@ -66,7 +68,12 @@ export function assignDot(
     write: { expiresAtMs: request.expiresAtMs, ...write },
     expiry,
     owners: view.ownersOf(found, token).read.length,
-    nextDot: () => store.siblings.dotOf(hlc.issue('order'), token),
+    nextDot: () => {
+      // A dot above the next owner's would replace the version that the client is told.
+      if (reservedMs !== undefined && deadlineMs - clock.monotonicMs() < reservedMs)
+        throw new KvError('KV_OVERLOADED', 'the write waited until another owner was asked');
+      return store.siblings.dotOf(hlc.issue('order'), token);
+    },
   });
   const query = { namespace, token, key, deadlineMs };
   // Read the head first. Unlike the store's writer, a read checks that a damaged index is not

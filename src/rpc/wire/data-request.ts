@@ -55,6 +55,7 @@ export function writeDataRequest(
   if (request.kind === 'write') writer.bool(12, request.reportsNew === true);
   if (request.kind === 'read') writer.bool(13, request.needsOne === true);
   if (request.kind === 'assign') writer.uint(14, request.expiresAtMs ?? 0);
+  if (request.kind === 'assign') writer.uint(15, request.reservedMs ?? 0);
   writer.end(start);
 }
 
@@ -96,6 +97,7 @@ export function readDataRequest(reader: ProtoReader): NumberedRequest<DataReques
     reportsNew: false,
     needsOne: undefined,
     expiresAtMs: undefined,
+    reservedMs: undefined,
   };
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) readField(reader, tag, fields);
   const { id, remainingMs, targets } = fields;
@@ -132,6 +134,7 @@ interface OpFields {
   reportsNew: boolean;
   needsOne: true | undefined;
   expiresAtMs: number | undefined;
+  reservedMs: number | undefined;
 }
 
 function readField(reader: ProtoReader, tag: number, fields: OpFields): void {
@@ -179,6 +182,9 @@ function readField(reader: ProtoReader, tag: number, fields: OpFields): void {
     case 112:
       fields.expiresAtMs = reader.uint();
       return;
+    case 120:
+      fields.reservedMs = reader.uint();
+      return;
     default:
       reader.skip(tag);
   }
@@ -195,6 +201,7 @@ function requestOf(fields: OpFields): DataRequest {
       key,
       write: record,
       expiresAtMs: fields.expiresAtMs,
+      reservedMs: fields.reservedMs,
     };
   if (kind === SERIAL)
     return { kind: 'serial', epoch, namespace, key, body: decodeRequestBody(record) };

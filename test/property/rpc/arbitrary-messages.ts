@@ -70,6 +70,7 @@ export const dataRequests: fc.Arbitrary<DataRequest> = fc.oneof(
     namespace: u53,
     key: bytes,
     write: bytes,
+    reservedMs: maybe(fc.integer({ min: 1, max: 60_000 })),
     expiresAtMs: maybe(fc.integer({ min: 1, max: 2 ** 48 - 1 })),
   }),
   fc.record({

@@ -247,7 +247,11 @@ export interface DataOp {
     | boolean
     | undefined;
   /** For an assign: the exact expiry, in Unix milliseconds. Release 0.5.0 uses the write's TTL instead. */
-  readonly expiresAtMs?: number | undefined;
+  readonly expiresAtMs?:
+    | number
+    | undefined;
+  /** For an assign: with less time than this left, the owner refuses, because the next one has been asked. */
+  readonly reservedMs?: number | undefined;
 }
 
 export interface ForwardTarget {
@@ -1865,6 +1869,7 @@ function createBaseDataOp(): DataOp {
     reportsNew: undefined,
     needsOne: undefined,
     expiresAtMs: undefined,
+    reservedMs: undefined,
   };
 }
 
@@ -1911,6 +1916,9 @@ export const DataOp: MessageFns<DataOp> = {
     }
     if (message.expiresAtMs !== undefined) {
       writer.uint32(112).uint64(message.expiresAtMs);
+    }
+    if (message.reservedMs !== undefined) {
+      writer.uint32(120).uint32(message.reservedMs);
     }
     return writer;
   },
@@ -2038,6 +2046,14 @@ export const DataOp: MessageFns<DataOp> = {
             }
 
             message.expiresAtMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 15: {
+            if (tag !== 120) {
+              break;
+            }
+
+            message.reservedMs = reader.uint32();
             continue;
           }
         }
