@@ -3,6 +3,7 @@ import { KvError } from '../../core/errors.js';
 import type { NamespaceSpec } from '../../core/metadata/cluster-metadata.js';
 import type { Condition, Transaction, TransactionWrite } from '../../core/transaction.js';
 import { formatVersion, parseVersion, type Version } from '../../core/version/version.js';
+import { assert } from '../../stdx/assert.js';
 import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';
 import type { SimCluster } from '../sim-cluster.js';
 import type { Cell, Change, SerialIntent, SerialOutcome, Test } from './check-serial.js';
@@ -37,15 +38,15 @@ export async function createNamespace(
     defaultLevel: 'serial',
     ...spec,
   };
-  const created = cluster
-    .at('n1')
-    .node.metadata.change(
-      ({ metadata }) =>
-        metadata.namespaces.some(({ name }) => name === namespace.name)
-          ? undefined
-          : { kind: 'create-namespace', namespace },
-      CREATE_MS,
-    );
+  const [run] = cluster.running();
+  assert(run !== undefined, 'a node is running');
+  const created = run.node.metadata.change(
+    ({ metadata }) =>
+      metadata.namespaces.some(({ name }) => name === namespace.name)
+        ? undefined
+        : { kind: 'create-namespace', namespace },
+    CREATE_MS,
+  );
   await cluster.scheduler.settle(created, CREATE_MS);
 }
 
