@@ -17,8 +17,7 @@ export const LOSS_FLAGS = {
 };
 
 /** What the nodes do under a shorter grace period, of the cluster or of a namespace. */
-export const SHORTER_GRACE =
-  'purges older tombstones, after which an older disk image can revive their keys';
+export const SHORTER_GRACE = 'purges older tombstones, and with them the versions of their deletes';
 
 /** Words each setting that differs, and each of the `named` ones that does not. */
 export function changeLines(

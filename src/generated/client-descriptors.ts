@@ -2885,6 +2885,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"held_by","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"heldBy"},
             {"name":"away","number":7,"label":"LABEL_REPEATED","type":"TYPE_STRING","jsonName":"away"},
             {"name":"repaired_at_ms","number":8,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":0,"jsonName":"repairedAtMs","proto3Optional":true},
+            {"name":"full","number":9,"label":"LABEL_REPEATED","type":"TYPE_STRING","jsonName":"full"},
           ],
           oneofDecl: [
             {"name":"_repaired_at_ms"},

@@ -82,6 +82,8 @@ export interface LivenessService {
   hasFailed(nodeId: NodeId): boolean;
   /** Whether a node, possibly this one, runs from an image or a copy and does not vote yet. */
   abstains?(nodeId: NodeId): boolean;
+  /** Whether a node, possibly this one, has reported that its disk is too full for writes. */
+  isFull?(nodeId: NodeId): boolean;
   livenessOf(nodeId: NodeId): PeerLivenessView | undefined;
   /** Returns why this node cannot dial a peer, if it has tried and failed. */
   linkFailure(nodeId: NodeId): PeerLinkFailure | undefined;

@@ -110,11 +110,12 @@ function heldBack({ ranges, graceMs, expiredAgeMs, atMs }: Row): string {
   return first === undefined ? UNKNOWN : reasonOf({ ...first, graceMs, expiredAgeMs, atMs });
 }
 
-function reasonOf({ heldBy, away, graceMs, expiredAgeMs, floorMs }: RangeRow): string {
+function reasonOf({ heldBy, away, full, graceMs, expiredAgeMs, floorMs }: RangeRow): string {
   switch (heldBy) {
     case 'owner-away':
       return `${away.join(' ')} not up`;
     case 'not-repaired':
+      if (full.length > 0) return `${full.join(' ')} full`;
       return floorMs === 0 ? 'not repaired yet' : 'waits for the next repair';
     case 'grace':
       if (expiredAgeMs === undefined) return `grace period ${formatDuration(graceMs)}`;

@@ -130,7 +130,7 @@ function checkGraceOf(namespace: NamespaceSpec, settings: ClusterSettings, forme
   checkGrace(settings, { graceMs, title });
   if (graceMs < formerMs && changesMs > graceMs)
     throw settingRefused(
-      `the feed of namespace ${name} keeps changes for longer than tombstone-grace (${exactDuration(graceMs)}), so its consumers could get deletions without versions: shorten the feed first`,
+      `the feed of namespace ${name} keeps changes for longer than tombstone-grace (${exactDuration(graceMs)}), and needs the tombstones for that long: shorten the feed first`,
       `kv namespace show ${name}`,
     );
 }

@@ -71,7 +71,9 @@ export function purgeAges(
   namespace: PurgedNamespace,
 ): { readonly deletedMs: number; readonly expiredMs: number | undefined } {
   const { forgottenAgeMs, hasExpiryCutOff, isEarly } = purgePolicyOf(settings);
-  const deletedMs = Math.max(forgottenAgeMs, graceAgeMs(settings, namespace.graceMs));
+  // A feed's consumers read a delete's version from its tombstone.
+  const { graceMs, changesMs = 0 } = namespace;
+  const deletedMs = Math.max(forgottenAgeMs, graceAgeMs(settings, graceMs), changesMs);
   if (!hasExpiryCutOff || namespace.mode === 'siblings') return { deletedMs, expiredMs: undefined };
   // A feed and a mirror read an expiry's version from the tombstone, even after the feed's length.
   const keepsGrace = !isEarly || namespace.changesMs !== undefined;

@@ -22,6 +22,15 @@ export function graceAgeAt(settings: AgeSettings, nowMs: number, graceMs?: numbe
   return Math.max(ageMs, graceAgeMs(settings, graceMs));
 }
 
+/** How long hints keep the former age after a change, which leaves their delivery the rest of the pause. */
+export const HINT_RESPITE_MS = GRACE_CHANGE_MS / 2;
+
+/** Like `forgottenAgeAt`, but a hint that a shorter age would end may still be delivered at once. */
+export function hintAgeAt(settings: AgeSettings, nowMs: number): number {
+  const { atMs = -Infinity, formerAgeMs = 0 } = settings.graceChange ?? {};
+  return nowMs < atMs + HINT_RESPITE_MS ? formerAgeMs : forgottenAgeAt(settings, nowMs);
+}
+
 /** Whether a purge may have passed versions that are younger than the grace period. */
 export function hasPurgedEarly(settings: AgeSettings, nowMs: number): boolean {
   const { isEarly, hasExpiryCutOff } = purgePolicyOf(settings);

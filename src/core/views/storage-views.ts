@@ -188,6 +188,8 @@ export interface HeldRange {
   readonly heldBy: 'owner-away' | 'not-repaired' | 'grace';
   /** Unavailable owners. */
   readonly away: readonly string[];
+  /** Owners with a full disk. The watermark stays below the records that they miss. */
+  readonly full: readonly string[];
   /** When the owners were last in sync, or first known to this node. Undefined if unknown. */
   readonly repairedAtMs?: number | undefined;
 }

@@ -17,7 +17,13 @@ const DISK_SHARE = 0.1;
 type Node = Pick<NodeView, 'name' | 'liveness'> & { readonly report?: Report | undefined };
 type Report = Pick<
   NodeReport,
-  'name' | 'usage' | 'diskBytes' | 'diskFreeBytes' | 'repairOldestAgeMs' | 'repairCycleMs'
+  | 'name'
+  | 'usage'
+  | 'writesRefused'
+  | 'diskBytes'
+  | 'diskFreeBytes'
+  | 'repairOldestAgeMs'
+  | 'repairCycleMs'
 >;
 
 /** What keeps tombstones, what to do about it, and the command that helps. */
@@ -79,6 +85,13 @@ function faultOf(report: Report, nodes: readonly Node[]): PurgeObstacle | undefi
       remedy: 'a purge needs all owners',
       hint: `kv node show ${down[0]}`,
     };
+  const full = nodes.filter((one) => one.report?.writesRefused).map(({ name }) => name);
+  if (full.length > 0)
+    return {
+      name: `${namesText(full)} full`,
+      remedy: 'make room there, because no purge passes a write that an owner lacks',
+      hint: `kv storage show --node ${full[0]}`,
+    };
   const { repairOldestAgeMs: ageMs, repairCycleMs: cycleMs } = report;
   if (ageMs === undefined || !isLate({ ageMs, cycleMs })) return undefined;
   return { name: 'late repair', remedy: 'run one', hint: `kv repair --node ${report.name}` };
@@ -94,6 +107,12 @@ function purgeObstacle(
   const { mode, changesMs, cancelledRestoreMs = -Infinity } = namespace;
   if (unfinishedRestore(namespace) !== undefined) return job('unfinished restore');
   if (isGraceOverruled(settings, namespace)) return TURNED_OFF;
+  if (changesMs !== undefined && changesMs > graceOf(settings, namespace))
+    return {
+      name: `change feed ${formatDuration(changesMs)}`,
+      remedy: "shorten the namespace's --changes",
+      hint: 'kv help namespace alter',
+    };
   const isFed = changesMs !== undefined && expiredMs !== undefined;
   if (deletes >= expired || mode === 'siblings' || isFed)
     return {

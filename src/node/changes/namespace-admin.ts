@@ -23,7 +23,7 @@ import { checkReplicasExist } from '../rebalance/check-replicas-remain.js';
 import type { ClusterReports } from '../reports/cluster-reports.js';
 import { membersBehind } from '../reports/members-behind.js';
 import type { ContextParts } from '../services.js';
-import { checkGraceChange } from './grace-change.js';
+import { keepsLonger, refuseShorterGrace, refuseUnseenPurges } from './grace-change.js';
 
 export interface NamespaceAdminParts extends ContextParts<'clock' | 'metadata'> {
   readonly reports: Pick<ClusterReports, 'fetch'>;
@@ -77,9 +77,10 @@ export class NamespaceAdmin {
       if (entry.kind === 'create-namespace' && entry.namespace.graceMs !== undefined)
         checkOwnGrace(entry.namespace, state.settings, 0);
       if (entry.kind !== 'alter-namespace' || before === undefined) return entry;
-      if (entry.graceMs === before.graceMs) return entry;
       const after = { ...before, graceMs: entry.graceMs, changesMs: entry.changesMs };
-      return this.#checkNewGrace(view, { before, after }, endMs).then(() => entry);
+      const isLonger = keepsLonger([state.settings, before], [state.settings, after]);
+      if (entry.graceMs === before.graceMs && !isLonger) return entry;
+      return this.#checkNewAges(view, { before, after }, endMs).then(() => entry);
     };
     const view = await metadata.change(decide, remainingMs, by);
     const { metadata: state } = view;
@@ -96,7 +97,8 @@ export class NamespaceAdmin {
     };
   }
 
-  async #checkNewGrace(
+  /** Checks a change of the grace or the feed, which both decide when tombstones are purged. */
+  async #checkNewAges(
     view: ClusterView,
     { before, after }: Readonly<Record<'before' | 'after', Namespace>>,
     endMs: number,
@@ -107,7 +109,9 @@ export class NamespaceAdmin {
     const leftMs = endMs - this.#parts.clock.monotonicMs();
     const waitMs = Math.min(LIMITS.namespacePropagationMs, leftMs / 2);
     const away = await membersBehind(this.#parts, view, waitMs);
-    checkGraceChange(view, away, { namespaces: [before], fromMs, toMs: graceOf(settings, after) });
+    if (graceOf(settings, after) < fromMs) refuseShorterGrace(away);
+    if (keepsLonger([settings, before], [settings, after]))
+      refuseUnseenPurges(view, away, [before]);
   }
 }
 

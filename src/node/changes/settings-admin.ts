@@ -14,6 +14,7 @@ import {
 import { formatOf } from '../../core/metadata/metadata-format.js';
 import { wayBackNotice } from '../../core/releases.js';
 import { isGraceOverruled } from '../../core/repair/cut-offs.js';
+import { HINT_RESPITE_MS } from '../../core/repair/forgotten-age.js';
 import { purgePolicyOf } from '../../core/repair/purge-policy.js';
 import type { Requester } from '../../core/security/requester.js';
 import { SETTING_NAMES, settingOf, SETTINGS, type ClusterSettings } from '../../core/settings.js';
@@ -24,12 +25,7 @@ import { namesText } from '../../stdx/wording.js';
 import { joinedView } from '../joined-view.js';
 import { membersBehind } from '../reports/members-behind.js';
 import type { ContextParts } from '../services.js';
-import {
-  checkEarlyPurgeChange,
-  checkGraceChange,
-  notesOnWindow,
-  refuseAway,
-} from './grace-change.js';
+import { keepsLonger, refuseAway, refuseShorterGrace, refuseUnseenPurges } from './grace-change.js';
 import type { NamespaceAdminParts } from './namespace-admin.js';
 
 export interface SettingsAdminParts
@@ -78,20 +74,14 @@ export class SettingsAdmin {
         minFormat,
         formatOf({ kind: 'set-settings', settings: wanted }),
       );
-      const isLonger = purgePolicyOf(wanted).isEarly && wanted.hintWindowMs > before.hintWindowMs;
-      const away = isLonger ? await this.#behind(view, attempt) : [];
-      const tried = this.#viewOf(view, before, wanted);
-      const notes = [...tried.notes, ...notesOnWindow(view, away, { before, after: wanted })];
-      return { noWayBack, ...tried, notes };
+      return { noWayBack, ...this.#viewOf(view, before, wanted) };
     }
     const changed = await (wanted.graceMs > before.hintWindowMs
       ? this.#commit(edits, attempt)
       : this.#commitWindowFirst(edits, attempt));
     await pause(clock, SPREAD_MS);
     const behind = await this.#behind(changed, attempt);
-    const shown = this.#viewOf(changed, before, wanted);
-    const notes = [...shown.notes, ...notesOnWindow(changed, behind, { before, after: wanted })];
-    return { ...shown, behind, notes };
+    return { ...this.#viewOf(changed, before, wanted), behind };
   }
 
   async #finishUpgrade(attempt: Attempt): Promise<SettingsView> {
@@ -152,17 +142,30 @@ export class SettingsAdmin {
 
   /** Refuses a change that is unsafe while some nodes keep the former settings, or hold old hints. */
   async #checkMembers(view: ClusterView, after: ClusterSettings, attempt: Attempt): Promise<void> {
-    const { settings: before, namespaces, members } = view.metadata;
+    const { settings: before, namespaces } = view.metadata;
+    const from = purgePolicyOf(before);
+    const to = purgePolicyOf(after);
     const dropsHints = after.hintWindowMs < before.hintWindowMs;
-    const finishes = after.earlyPurgeSinceMs !== before.earlyPurgeSinceMs;
-    const switches = purgePolicyOf(after).isEarly !== purgePolicyOf(before).isEarly;
-    if (!dropsHints && !finishes && !switches && after.graceMs === before.graceMs) return;
+    const finishes = to.hasExpiryCutOff !== from.hasExpiryCutOff;
+    const isSame = to.forgottenAgeMs === from.forgottenAgeMs && after.graceMs === before.graceMs;
+    if (isSame && !dropsHints && !finishes) return;
     const away = await this.#behind(view, attempt);
     if (dropsHints) refuseAway(away, 'a shorter hint-window could drop the only copy of a write');
     if (finishes) refuseAway(away, 'may still run an earlier release');
-    if (switches) checkEarlyPurgeChange(view, away, after);
-    checkGraceChange(view, away, { namespaces, fromMs: before.graceMs, toMs: after.graceMs });
-    if (!dropsHints) return;
+    if (to.isEarly && !from.isEarly)
+      refuseAway(away, 'may hold hints that would revive expired keys');
+    if (after.graceMs < before.graceMs) refuseShorterGrace(away);
+    const longer = namespaces.filter((one) => keepsLonger([before, one], [after, one]));
+    refuseUnseenPurges(view, away, longer);
+    // Without the early purge, a hint's version may be far older than the hint.
+    if (!from.isEarly && to.forgottenAgeMs < from.forgottenAgeMs)
+      await this.#refuseHints(view, Math.min(HINT_RESPITE_MS, after.hintWindowMs) / 2);
+    // A hint keeps at least half of the new window for its delivery.
+    else if (dropsHints) await this.#refuseHints(view, after.hintWindowMs / 2);
+  }
+
+  /** @throws KvError KV_SETTING_REFUSED if any node holds a hint that is older than `maxAgeMs` */
+  async #refuseHints({ metadata: { members } }: ClusterView, maxAgeMs: number): Promise<void> {
     const present = members.filter(({ state }) => state !== 'removed');
     const results = await this.#parts.reports.fetch(
       present.map(({ nodeId }) => nodeId),
@@ -171,12 +174,11 @@ export class SettingsAdmin {
     const holders = present.filter(({ nodeId }) => {
       const report = results.get(nodeId)?.report;
       if (report === undefined || (report.unlisted?.hints ?? 0) > 0) return true;
-      // A hint keeps at least half of the new window for its delivery.
-      return report.hints.some(({ oldestAgeMs }) => oldestAgeMs > after.hintWindowMs / 2);
+      return report.hints.some(({ oldestAgeMs }) => oldestAgeMs > maxAgeMs);
     });
     if (holders.length > 0)
       throw settingRefused(
-        `this hint-window could drop hints on ${namesText(holders.map(({ name }) => name))}, and a hint can be the only copy of a write: wait until they are delivered`,
+        `this change could drop hints on ${namesText(holders.map(({ name }) => name))}, and a hint can be the only copy of a write: wait until they are delivered`,
         'kv hints list',
       );
   }

@@ -6,7 +6,7 @@ import {
 import { expected, KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
-import { forgottenAgeAt, hasPurgedEarly } from '../../core/repair/forgotten-age.js';
+import { hasPurgedEarly, hintAgeAt } from '../../core/repair/forgotten-age.js';
 import { DEFAULT_SETTINGS, type ClusterSettings } from '../../core/settings.js';
 import type { HlcService } from '../../core/version/hlc.js';
 import type { HintReport } from '../../core/views/hint-views.js';
@@ -253,7 +253,7 @@ export class HintService implements HintSink {
     // The hints of a backup may have any age, and its restore holds the purge watermarks below them.
     if (unfinishedByNode(this.#parts.metadata.current()?.metadata)) return settings.hintWindowMs;
     const nowMs = hlc.versionMs();
-    const forgottenMs = nowMs - forgottenAgeAt(settings, nowMs);
+    const forgottenMs = nowMs - hintAgeAt(settings, nowMs);
     const isEarly = hasPurgedEarly(settings, nowMs);
     // Its key's tombstone may be purged, and a new owner has no watermark that would reject it.
     if (isEarly && versionMs <= forgottenMs && !this.#isRestoring(namespace, versionMs)) return 0;

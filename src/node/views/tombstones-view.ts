@@ -67,6 +67,7 @@ async function ofNamespace(
   ]);
   const { settings } = view.metadata;
   const ages = purgeAges(settings, namespace);
+  const graceMs = graceOf(settings, isGraceOverruled(settings, namespace) ? {} : namespace);
   const nowMs = parts.clock.wallMs() - settings.clockSkewMaxMs;
   const isOlder = ({ oldest }: TombstoneCount, ageMs: number): boolean =>
     oldest !== undefined && nowMs - oldest.ms > ageMs;
@@ -80,9 +81,7 @@ async function ofNamespace(
   return {
     namespace: namespace.name,
     ...totalsOf([deletes, expired], parts.store.tombstones.of(namespace.id)),
-    graceMs: isGraceOverruled(settings, namespace)
-      ? settings.graceMs
-      : graceOf(settings, namespace),
+    graceMs: Math.max(graceMs, namespace.changesMs ?? 0),
     expiredAgeMs: ages.expiredMs,
     slots: leavesIn(runs),
     slotsAtZero: leavesIn(atZero),
@@ -143,6 +142,10 @@ function heldRange(parts: TombstonesViewParts, group: RepairGroup, isDue: boolea
     floorMs: watermarkMs,
     heldBy: away.length > 0 ? 'owner-away' : watermarkMs === 0 || isDue ? 'not-repaired' : 'grace',
     away: away.map(nameOf).sort(),
+    full: owners
+      .filter((id) => liveness.isFull?.(id) === true)
+      .map(nameOf)
+      .sort(),
     repairedAtMs: repairedAtMs === 0 ? undefined : repairedAtMs,
   };
 }

@@ -27,6 +27,7 @@ export interface FeedCounts {
 
 /** The share of runs whose feed keeps so little that cursors get too old. */
 const SHORT_SHARE = 1 / 8;
+const LONG_MS = 86_400_000;
 const CALL_MS = 120_000;
 /** The time for the last expiries to be swept and delivered. */
 const SETTLE_MS = 120_000;
@@ -63,7 +64,8 @@ export class FeedWatch {
     const change = {
       action: 'alter',
       name,
-      changesMs: this.#isShort ? 15_000 : 86_400_000,
+      // A feed that outlasts a short grace would keep the run from purging.
+      changesMs: this.#isShort ? 15_000 : Math.min(LONG_MS, cluster.settings.graceMs),
       ...kept,
     } as const;
     const { scheduler } = cluster;
@@ -78,7 +80,7 @@ export class FeedWatch {
     this.#absent = { consumer: absent, nodes: cluster.machines().map((one) => one.name) };
     await scheduler.settle(absent.catchUp(), CALL_MS);
     // Only a new visit shows that a consumer has caught up, which rules out age as a gap's cause.
-    this.#running.push(live.run({ awayMs: 0, visitMs: this.#isShort ? 5_000 : 1e9 }));
+    this.#running.push(live.run({ awayMs: 0, visitMs: change.changesMs < LONG_MS ? 5_000 : 1e9 }));
     for (const one of workers) this.#running.push(one.run({ awayMs: 40_000, visitMs: 10_000 }));
   }
 

@@ -92,7 +92,7 @@ function storageOf({ name }: Member): StorageView {
 function tombstonesOf({ name }: Member): TombstonesView {
   const range = {
     ...{ start: 0, end: 4_096, ranges: 1, owners: [name, 'n5', 'n9'], floorMs: AT_MS - 1e9 },
-    ...({ heldBy: 'owner-away', away: ['n9'], repairedAtMs: AT_MS - 1e8 } as const),
+    ...({ heldBy: 'owner-away', away: ['n9'], full: [], repairedAtMs: AT_MS - 1e8 } as const),
   };
   const counted = { tombstones: 1e6, isCounted: true, oldestMs: AT_MS - 1e9, floorMs: AT_MS - 1e9 };
   const ranges = Array.from({ length: 20 }, () => range);

@@ -241,6 +241,9 @@ describe('beside a full owner that misses writes', () => {
     await put([...MISSED, '{ended0}missed'], 'missed');
     await pass(30_000 + BOUND_MS);
     expect(NAMES.map(endedOn)).toEqual([['ended0'], ['ended0'], ['ended0']]);
+    const { namespaces } = await cluster.run(admin().upkeep.tombstones());
+    const held = namespaces.find(({ namespace }) => namespace === 'sessions')?.ranges[0];
+    expect(held).toMatchObject({ heldBy: 'not-repaired', full: ['n3'] });
   });
 
   it('its older values stay gone after the writes that it missed have expired', async () => {

@@ -215,21 +215,63 @@ it('a write that would exist only as a hint needs a version that outlasts the hi
   await expect(put(10_000)).resolves.toMatchObject({ kind: 'written' });
 });
 
-it('a longer hint window warns if all owners of a range may be out of reach', async () => {
+it('no change keeps tombstones for longer while all owners of a range may be out of reach', async () => {
   await boot(3);
   const spec = { name: 'single', mode: 'lww', replication: { dc1: 1 } } as const;
   const namespace = { ...spec, ...newOptions('lww', {}) };
   await cluster.lose('n3');
-  expect((await set({ 'hint-window': '1m' })).notes).toEqual([]);
+  await set({ 'hint-window': '1m' });
   await cluster.start('n3');
   await cluster.run(admin().namespaces.change({ action: 'create', namespace }, 5_000));
-  expect((await set({ 'hint-window': '2m' })).notes).toEqual([]);
+  await set({ 'hint-window': '2m' });
   await cluster.lose('n3');
   for (const dryRun of [true, false]) {
     const call = { values: { 'hint-window': '3m' }, dryRun };
-    const { notes } = await cluster.run(admin().settings.call(call, 5_000));
-    expect(notes).toEqual([expect.stringContaining('n3 could go on purging by the former')]);
+    await expect(cluster.run(admin().settings.call(call, 5_000))).rejects.toMatchObject(REFUSED);
   }
+  await expect(alter('single', { changesMs: 60_000 })).rejects.toMatchObject(REFUSED);
+  await alter('default', { changesMs: 60_000 });
+});
+
+describe.each([
+  ['turning early-purge on', NEW_CLUSTER_SETTINGS, () => set({ 'early-purge': 'on' })],
+  ['finishing the upgrade', DEFAULT_SETTINGS, () => set({}, true)],
+])('%s loses no hint of an old version', (_, settings, turnOn) => {
+  async function holdHint(): Promise<void> {
+    await boot(
+      3,
+      settings === DEFAULT_SETTINGS ? settings : { ...settings, chosen: { 'early-purge': 'off' } },
+    );
+    await cluster.run(admin().hints('pause', 'n3'));
+    const key = utf8Encode('hinted');
+    const dataKey = { namespace: 1, key, token: tokenOf(key) };
+    const content = { version: versionAgo(3_600_000), tombstone: false, value: utf8Encode('v') };
+    const record = encodeRecord(encodeDataKey(dataKey), content);
+    cluster
+      .at('n1')
+      .node.hints.keep({ targets: [cluster.at('n3').node.nodeId], record, ...dataKey });
+    await pass(100);
+  }
+
+  async function expectDelivered(): Promise<void> {
+    await cluster.run(admin().hints('resume', 'n3'));
+    await pass(3_000);
+    expect(holders('hinted')).toContain('n3');
+  }
+
+  it('that is stuck', async () => {
+    await holdHint();
+    await pass(WINDOW_MS * 0.6);
+    await expect(turnOn()).rejects.toMatchObject({ ...REFUSED, hints: ['kv hints list'] });
+    await expectDelivered();
+    await turnOn();
+  });
+
+  it('that has just been stored', async () => {
+    await holdHint();
+    await turnOn();
+    await expectDelivered();
+  });
 });
 
 it('a lone machine decides serial writes after an outage that outlasts the hint window', async () => {

@@ -128,7 +128,12 @@ export const exampleJobs: readonly StorageJobView[] = [
 const range: HeldRange = {
   ...{ start: 0x6b210000, end: 0x6b44a000, ranges: 3 },
   ...{ owners: ['n1', 'n2', 'n4'], floorMs: STORAGE_AT_MS - 13 * DAY_MS },
-  ...{ heldBy: 'owner-away' as const, away: ['n4'], repairedAtMs: STORAGE_AT_MS - 3 * DAY_MS },
+  ...{
+    heldBy: 'owner-away' as const,
+    away: ['n4'],
+    full: [],
+    repairedAtMs: STORAGE_AT_MS - 3 * DAY_MS,
+  },
 };
 
 export const exampleTombstones: readonly TombstonesView[] = [

@@ -1506,7 +1506,11 @@ export interface HeldRange {
   readonly heldBy: string;
   readonly away: readonly string[];
   /** When the owners last matched, or were first known. */
-  readonly repairedAtMs?: number | undefined;
+  readonly repairedAtMs?:
+    | number
+    | undefined;
+  /** Owners with a full disk. The watermark stays below the records that they miss. */
+  readonly full: readonly string[];
 }
 
 export interface StorageJobRequest {
@@ -13206,7 +13210,17 @@ export const NamespaceTombstones: MessageFns<NamespaceTombstones> = {
 };
 
 function createBaseHeldRange(): HeldRange {
-  return { start: 0, end: 0, ranges: 0, owners: [], floorMs: 0, heldBy: "", away: [], repairedAtMs: undefined };
+  return {
+    start: 0,
+    end: 0,
+    ranges: 0,
+    owners: [],
+    floorMs: 0,
+    heldBy: "",
+    away: [],
+    repairedAtMs: undefined,
+    full: [],
+  };
 }
 
 export const HeldRange: MessageFns<HeldRange> = {
@@ -13234,6 +13248,9 @@ export const HeldRange: MessageFns<HeldRange> = {
     }
     if (message.repairedAtMs !== undefined) {
       writer.uint32(65).double(message.repairedAtMs);
+    }
+    for (const v of message.full) {
+      writer.uint32(74).string(v!);
     }
     return writer;
   },
@@ -13313,6 +13330,14 @@ export const HeldRange: MessageFns<HeldRange> = {
             }
 
             message.repairedAtMs = reader.double();
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.full.push(reader.string());
             continue;
           }
         }

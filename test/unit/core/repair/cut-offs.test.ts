@@ -57,7 +57,11 @@ describe('the age of a purge', () => {
     ['in lww mode', {}, [GRACE_MS, EARLY_MS]],
     ['in siblings mode', { mode: 'siblings' }, [GRACE_MS, undefined]],
     ['with a feed', { changesMs: HOUR_MS }, [GRACE_MS, GRACE_MS]],
-    ['with a feed that outlasts the grace', { changesMs: 2 * GRACE_MS }, [GRACE_MS, GRACE_MS]],
+    [
+      'with a feed that outlasts the grace',
+      { changesMs: 2 * GRACE_MS },
+      [2 * GRACE_MS, 2 * GRACE_MS],
+    ],
     ['with its own grace', { graceMs: 4 * HOUR_MS }, [4 * HOUR_MS, EARLY_MS]],
     ['with a grace that a hint could outlive', { graceMs: 3 * HOUR_MS + 1 }, [EARLY_MS, EARLY_MS]],
   ] as const)('%s', (_, options, [deletedMs, expiredMs]) => {

@@ -11,7 +11,10 @@ const DAY_MS = 86_400_000;
 const NOW_MS = 100 * DAY_MS;
 
 /** A node with a disk of 100 GB. Its live data and its tombstones are in different namespaces. */
-function node(name: string, { liveGb = 1, deadGb = 20, deletes = 0, repairedMs = 0 } = {}): Node {
+function node(
+  name: string,
+  { liveGb = 1, deadGb = 20, deletes = 0, repairedMs = 0, writesRefused = '' } = {},
+): Node {
   const tombstones = { expired: 1000, deletes, bytes: deadGb * GB };
   const namespaces = [
     { name: 'default', keys: 0, bytes: liveGb * GB },
@@ -19,7 +22,11 @@ function node(name: string, { liveGb = 1, deadGb = 20, deletes = 0, repairedMs =
   ];
   const disk = { diskBytes: 60 * GB, diskFreeBytes: 40 * GB };
   const repair = { repairOldestAgeMs: repairedMs, repairCycleMs: DAY_MS };
-  return { name, liveness: 'up', report: { name, usage: { namespaces }, ...disk, ...repair } };
+  return {
+    name,
+    liveness: 'up',
+    report: { name, writesRefused, usage: { namespaces }, ...disk, ...repair },
+  };
 }
 
 function alertsOf(
@@ -53,6 +60,16 @@ const TURN_ON = 'kv cluster settings --early-purge on';
 it.each([
   ['hint window 3h', 'kv cluster settings', alertsOf([node('n1')])],
   ['n2 not up', 'kv node show n2', alertsOf([node('n1'), { name: 'n2', liveness: 'down' }])],
+  [
+    'n3 full',
+    'kv storage show --node n3',
+    alertsOf([node('n1'), node('n3', { writesRefused: 'no room' })]),
+  ],
+  [
+    'change feed 30d',
+    'kv help namespace alter',
+    alertsOf([node('n1')], { changesMs: 30 * DAY_MS }),
+  ],
   ['late repair', 'kv repair --node n1', alertsOf([node('n1', { repairedMs: 9 * DAY_MS })])],
   ['grace period 10d', 'kv help namespace alter', alertsOf([node('n1', { deletes: 2000 })])],
   [
