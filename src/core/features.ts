@@ -37,17 +37,3 @@ export function waitsForUpgrade(nodes: readonly string[], feature?: Feature): Kv
     { hints: ['kv cluster upgrade'] },
   );
 }
-
-/**
- * Explains a call that failed because the node lacks its method. Other errors are returned as they
- * are.
- * @param node the name or address of a server that is known to be a kv node
- */
-export function explainMissingMethod<E>(error: E, node: string, feature: Feature): E | KvError {
-  return isMissingMethod(error) ? waitsForUpgrade([node], feature) : error;
-}
-
-/** Whether a direct or forwarded call failed because the node does not have its method. */
-export function isMissingMethod(error: unknown): boolean {
-  return error instanceof KvError && error.reason === 'missing-method';
-}

@@ -208,20 +208,6 @@ export function isWrite(request: ClientRequest): request is WriteRequest {
   return request.kind !== 'get' && request.kind !== 'exists' && request.kind !== 'snapshot';
 }
 
-/** Whether the request uses a part of the feature `redis`, which release 0.2.0 would ignore. */
-export function needsRedisFeature(request: ClientRequest): boolean {
-  if (request.kind === 'put') return request.expiresAtMs !== undefined;
-  if (request.kind !== 'transact') return request.kind === 'snapshot';
-  return (
-    request.conditions.some((one) => one.kind === 'absent' && one.tombstone !== undefined) ||
-    request.writes.some((write) =>
-      write.kind === 'put'
-        ? write.expiresAtMs !== undefined
-        : write.kind === 'add' && write.isStrict === true,
-    )
-  );
-}
-
 /** Counts the bytes of a request's keys, values and context. */
 export function payloadBytes(request: ClientRequest): number {
   if (request.kind === 'snapshot') return request.keys.reduce((sum, key) => sum + key.length, 0);

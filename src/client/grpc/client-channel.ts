@@ -147,20 +147,11 @@ export class ClientChannel extends Connection implements AdminCaller {
     } finally {
       if (position === undefined) this.#waiting -= 1;
     }
-    try {
-      const { clock } = this.#parts;
-      const { closed } = this;
-      for await (const tick of pollTicks(
-        this,
-        { clock, intervalMs, closed, ...position },
-        signal,
-      )) {
-        yield tick;
-        if (closed.aborted) throw dropped;
-      }
-    } catch (error) {
-      // First-release nodes cannot be polled.
-      throw expected(error).code === 'KV_NOT_A_KV_NODE' ? dropped : error;
+    const { clock } = this.#parts;
+    const { closed } = this;
+    for await (const tick of pollTicks(this, { clock, intervalMs, closed, ...position }, signal)) {
+      yield tick;
+      if (closed.aborted) throw dropped;
     }
   }
 

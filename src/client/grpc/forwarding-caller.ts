@@ -64,14 +64,9 @@ export class ForwardingCaller implements AdminCaller {
         : await this.#connection.unary(AdminService.forward, call, timeoutMs);
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
-      // Older releases do not implement this method.
-      if (error.code === 'KV_NOT_A_KV_NODE')
-        throw new NotForwarded(
-          this.#unreachable('an older kv release that cannot forward calls to other nodes'),
-          { isHealthy: true },
-        );
-      // The forwarding node does not know the target, or belongs to another cluster.
-      if (error.code === 'KV_USAGE') throw new NotForwarded(error, { isHealthy: true });
+      // The server does not know the target, or is no node at all.
+      if (error.code === 'KV_USAGE' || error.code === 'KV_NOT_A_KV_NODE')
+        throw new NotForwarded(error, { isHealthy: true });
       throw error.row.retryable ? new NotForwarded(error, { isHealthy: false }) : error;
     }
   }
@@ -83,22 +78,11 @@ export class ForwardingCaller implements AdminCaller {
       case 'failed':
         throw this.#connection.advise(errorFromMessage(body.value));
       case 'tooOld':
-        throw new NotForwarded(
-          new KvError(
-            'KV_UNREACHABLE',
-            `${body.value} runs an older kv release that does not accept forwarded calls`,
-          ),
-          { isHealthy: true },
-        );
       case undefined:
         throw new KvError(
           'KV_NOT_A_KV_NODE',
           `${formatAddress(this.target)} sent a response that this version does not understand`,
         );
     }
-  }
-
-  #unreachable(why: string): KvError {
-    return new KvError('KV_UNREACHABLE', `${formatAddress(this.target)}: ${why}`);
   }
 }

@@ -1,9 +1,7 @@
 import { KvError } from '../../core/errors.js';
-import { FEATURES, waitsForUpgrade } from '../../core/features.js';
 import { LIMITS } from '../../core/limits.js';
 import {
   isWrite,
-  needsRedisFeature,
   type ClientRequest,
   type ClientResult,
 } from '../../core/operations.js';
@@ -14,7 +12,6 @@ import {
   CLUSTER_HEADER,
   DIRECT_HEADER,
   FORMAT_HEADER,
-  MODES_HEADER,
   ROUTER_HEADER,
   WARM_UP_HEADER,
 } from '../../rpc/channel-options.js';
@@ -158,11 +155,6 @@ export class SessionStream {
   #lastFrameMs = Number.NEGATIVE_INFINITY;
   /** When a reply last proved that the link is fast. */
   #fastMs = Number.NEGATIVE_INFINITY;
-  /** False for first-release nodes, which silently drop operations that have queued too long. */
-  #repliesToAll = false;
-  /** False for older nodes, which ignore a context and close the session on a transaction. */
-  #knowsModes = false;
-  #format = 0;
   #servesDirect = false;
   #warmAtMs: number | undefined;
   #starvedMs = Number.NEGATIVE_INFINITY;
@@ -255,9 +247,9 @@ export class SessionStream {
     return this.#routerDc;
   }
 
-  /** The last sign of activity, if the node guarantees a reply to every accepted operation. */
+  /** The last sign of activity. The node replies to every operation that it accepts. */
   get lastFrameMs(): number {
-    return this.#repliesToAll ? this.#lastFrameMs : Number.NEGATIVE_INFINITY;
+    return this.#lastFrameMs;
   }
 
   /** See ClientConnection.operate. */
@@ -336,8 +328,9 @@ export class SessionStream {
 
   #write(writer: ProtoWriter, operation: Operation): void {
     if (operation.phase === 'over') return;
-    const refusal = this.#upgradeRefusal(operation.request);
-    if (refusal !== undefined) {
+    // A router may have taken the address since the operation was planned, and would run it whole.
+    if (!this.#servesDirect && operation.request.direct !== undefined) {
+      const refusal = new KvError('KV_UNREACHABLE', 'the node serves no direct operations');
       // Report it after this frame is packed, because the callback may queue more operations.
       void Promise.resolve().then(() => {
         this.#settle([{ id: operation.id, result: refusal }]);
@@ -353,15 +346,6 @@ export class SessionStream {
     writeClientOp(writer, { id, request, remainingMs });
   }
 
-  /** Returns the error for a request that this node would misread. */
-  #upgradeRefusal(request: ClientRequest): KvError | undefined {
-    if (!this.#knowsModes && needsModes(request)) return olderNode();
-    if (!this.#servesDirect && request.direct !== undefined)
-      return new KvError('KV_UNREACHABLE', 'the node serves no direct operations');
-    if (this.#format >= FEATURES.redis.format || !needsRedisFeature(request)) return undefined;
-    return waitsForUpgrade(['a node'], 'redis');
-  }
-
   #owner({ target }: Connection): StreamOwner {
     return {
       path: KvService.session.path,
@@ -372,10 +356,7 @@ export class SessionStream {
       // connection.
       onHeaders: (headers) => {
         const [clusterId] = headers.get(CLUSTER_HEADER);
-        this.#repliesToAll = clusterId !== undefined;
-        this.#knowsModes = headers.get(MODES_HEADER).length > 0;
         this.#servesDirect = headers.get(DIRECT_HEADER).length > 0;
-        this.#format = Number(headers.get(FORMAT_HEADER)[0] ?? 0);
         const warmUpMs = Math.min(LIMITS.warmUpMs, Number(headers.get(WARM_UP_HEADER)[0]) || 0);
         this.#warmAtMs = this.#clock.monotonicMs() + warmUpMs;
         this.#routerDc = headers.get(ROUTER_HEADER)[0]?.toString() || undefined;
@@ -432,16 +413,4 @@ function noReplyError(request: ClientRequest, why: string): KvError {
   return new KvError('KV_WRITE_TIMEOUT', `${why}; the write may still apply`, {
     outcome: 'unknown',
   });
-}
-
-function needsModes(request: ClientRequest): boolean {
-  return request.kind === 'transact' || (isWrite(request) && request.context !== undefined);
-}
-
-function olderNode(): KvError {
-  return new KvError(
-    'KV_WRONG_MODE',
-    'the node runs an older version of kv without the modes serial and siblings: upgrade it first',
-    { hints: ['kv node list'] },
-  );
 }
