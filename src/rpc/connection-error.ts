@@ -73,23 +73,11 @@ export function hasServerError({ metadata }: StatusObject): boolean {
   return metadata.get(ERROR_TRAILER).length > 0;
 }
 
-/** Matches gRPC's errors for a call that was never sent. */
-const NEVER_SENT =
-  /^No connection established|^Stream refused by server|ECONNREFUSED|EHOSTUNREACH|ENETUNREACH|ENOTFOUND|EAI_AGAIN|Name resolution|Failed to connect|Channel closed before/;
-
-/**
- * Converts a failed mutating call to an error. If it was sent but got no response, it may have been
- * executed.
- * @param reached whether the node was connected when the call ended
- */
-export function mutationError(target: Address, status: StatusObject, reached: boolean): KvError {
-  const failure = connectionError(target, status);
-  const { code, details } = status;
-  const hasReplied = hasServerError(status) || failure.code !== 'KV_UNREACHABLE';
-  const isDropped = code !== codes.DEADLINE_EXCEEDED && code !== codes.CANCELLED;
-  if (hasReplied || NEVER_SENT.test(details) || !(reached || isDropped)) return failure;
-  const message = `${failure.message}; the command may have been executed`;
-  return new KvError('KV_ANSWER_LOST', message, { outcome: 'unknown', cause: failure });
+/** The error for a mutation that was sent, but got no response. */
+export function answerLost(target: Address, status: StatusObject): KvError {
+  const cause = connectionError(target, status);
+  const message = `${cause.message}; the command may have been executed`;
+  return new KvError('KV_ANSWER_LOST', message, { outcome: 'unknown', cause });
 }
 
 function serverError(trailer: Buffer, address: string): KvError {

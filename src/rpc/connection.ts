@@ -18,12 +18,12 @@ import { formatAddress, type Address } from '../stdx/address.js';
 import { NOTICE_HEADER, setClaim, type RoutedMethod } from './caller-header.js';
 import { CHANNEL_OPTIONS, CLUSTER_HEADER } from './channel-options.js';
 import {
+  answerLost,
   ConnectionDropped,
   connectionError,
   hasServerError,
   isConnectionLost,
   isCutOff,
-  mutationError,
 } from './connection-error.js';
 import type { DialSecurity } from './dial-security.js';
 import {
@@ -31,7 +31,7 @@ import {
   endDialsWith,
   type SocketHooks,
 } from './grpc-internals/dial-credentials.js';
-import { http2StreamOf, transportOf } from './grpc-internals/http2-objects.js';
+import { http2StreamOf, transportOf, wasSent } from './grpc-internals/http2-objects.js';
 import { pingRarelyWhileIdle, shareKeepaliveTimers } from './grpc-internals/idle-pings.js';
 import type { ResponseParts } from './response-parts.js';
 
@@ -79,8 +79,6 @@ export class Connection {
   #login: string | undefined;
   /** The credentials that each call was dialled with. */
   readonly #dialledWith = new WeakMap<object, DialCredentials>();
-  /** Clients that were connected when discarded. Their in-flight calls run to completion. */
-  readonly #discarded = new WeakSet<Client>();
   /** Start time of the current dial, if any. */
   #dialledMs = 0;
   /** Unary calls and server streams in progress. */
@@ -146,16 +144,17 @@ export class Connection {
 
   /** Whether the server has been reached with a password, which it may take seconds to check. */
   hasSentPassword(): boolean {
-    return this.#login !== undefined && this.#client !== undefined && isReady(this.#client);
+    return this.#login !== undefined && stateOf(this.#client) === connectivityState.READY;
   }
 
   /** Converts the status that ended one of this connection's streams to a coded error. */
   errorOf(call: object, status: StatusObject): KvError {
-    const error = this.#handshakeError(call, status);
-    if (error !== undefined) return error;
+    const credentials = this.#dialledWith.get(call);
+    if (credentials?.failure !== undefined && isConnectionLost(status) && !wasSent(call))
+      return credentials.failure;
     const failure = connectionError(this.target, status);
     if (failure.code !== 'KV_UNREACHABLE' || hasServerError(status)) return failure;
-    const socket = this.#dialledWith.get(call)?.socket;
+    const socket = credentials?.socket;
     if (socket?.destroyed === true || (socket !== undefined && isCutOff(status)))
       return new ConnectionDropped(failure);
     const isGivenUp = status.code === codes.CANCELLED || status.code === codes.DEADLINE_EXCEEDED;
@@ -206,8 +205,7 @@ export class Connection {
       headers.set('grpc-timeout', `${Math.max(1, Math.ceil(timeoutMs))}m`);
     return new Promise((resolve, reject) => {
       let isLate = false;
-      const fail = (status: StatusObject): void =>
-        reject(this.#failure(client, status, { call, isMutation }));
+      const fail = (status: StatusObject): void => reject(this.#failure(call, status, isMutation));
       const call = client.makeUnaryRequest<Q, R>(
         method.path,
         method.requestSerialize,
@@ -226,7 +224,7 @@ export class Connection {
       );
       this.#track(call);
       method.parts?.watch(call);
-      const dial = this.#limitDial(client, call);
+      const dial = this.#limitDial(call);
       const deadline = this.#clock.after(Math.max(0, timeoutMs), () => {
         isLate = true;
         call.cancel();
@@ -242,8 +240,7 @@ export class Connection {
     method: MethodDefinition<Q, R>,
     request: Q,
   ): { readonly call: ClientReadableStream<R>; readonly dial: Timer } {
-    const client = this.#current();
-    const call = client.makeServerStreamRequest<Q, R>(
+    const call = this.#current().makeServerStreamRequest<Q, R>(
       method.path,
       method.requestSerialize,
       method.responseDeserialize,
@@ -252,21 +249,18 @@ export class Connection {
       {},
     );
     this.#track(call);
-    return { call, dial: this.#limitDial(client, call) };
+    return { call, dial: this.#limitDial(call) };
   }
 
-  #limitDial(client: Client, call: { cancel(): void }): Timer {
+  #limitDial(call: { cancel(): void }): Timer {
     return this.#clock.after(this.dialMs, () => {
-      if (!this.#isReached(client)) call.cancel();
+      if (!wasSent(call)) call.cancel();
     });
   }
 
   /** Closes the connection once its in-flight calls finish. The next call dials a new one. */
   discard(): void {
-    const client = this.#client;
-    if (client === undefined) return;
-    if (isReady(client)) this.#discarded.add(client);
-    client.close();
+    this.#client?.close();
     this.#client = undefined;
   }
 
@@ -281,11 +275,6 @@ export class Connection {
   /** Discards the connection of a failed call, unless another call has already replaced it. */
   discardAfter(call: object): void {
     if (this.#dialledWith.get(call) === this.#credentials) this.discard();
-  }
-
-  /** Whether a call on this client may have reached the server. */
-  #isReached(client: Client): boolean {
-    return isReady(client) || this.#discarded.has(client);
   }
 
   #current(): Client {
@@ -316,46 +305,28 @@ export class Connection {
     return headers;
   }
 
-  /** Only for a call that found no connection: one that was sent may have been executed. */
-  #handshakeError(call: object, status: StatusObject): KvError | undefined {
-    const isUnsent =
-      isConnectionLost(status) && status.details.startsWith('No connection established');
-    return isUnsent ? this.#dialledWith.get(call)?.failure : undefined;
-  }
-
   /**
    * Abandons a stuck dial. gRPC would wait forever, even if the host that accepted the socket is
    * gone.
    */
   #endLostDial(): void {
     const nowMs = this.#clock.monotonicMs();
-    const isDialling =
-      this.#client !== undefined && stateOf(this.#client) === connectivityState.CONNECTING;
+    const isDialling = stateOf(this.#client) === connectivityState.CONNECTING;
     if (isDialling && nowMs - this.#dialledMs < this.#redialMs) return;
     if (isDialling) this.discard();
     this.#dialledMs = nowMs;
   }
 
-  #failure(
-    client: Client,
-    error: StatusObject,
-    { call, isMutation }: { readonly call: object; readonly isMutation: boolean },
-  ): KvError {
-    const reached = this.#isReached(client);
+  /** Only a call that was sent and got no response differs from a failed stream. */
+  #failure(call: object, status: StatusObject, isMutation: boolean): KvError {
     // Discard the connection, so that the next call does not wait for gRPC's reconnect backoff.
-    if (isConnectionLost(error) && client === this.#client) this.discard();
-    const refused = this.#handshakeError(call, error);
-    if (refused !== undefined) return refused;
-    if (isMutation) {
-      const failure = mutationError(this.target, error, reached);
-      return failure.code === 'KV_ANSWER_LOST' ? failure : this.errorOf(call, error);
-    }
-    if (reached && error.code === codes.DEADLINE_EXCEEDED)
-      return new KvError(
-        'KV_READ_TIMEOUT',
-        `${formatAddress(this.target)}: timed out waiting for a response`,
-      );
-    return this.errorOf(call, error);
+    if (isConnectionLost(status)) this.discardAfter(call);
+    const error = this.errorOf(call, status);
+    if (error.code !== 'KV_UNREACHABLE' || hasServerError(status) || !wasSent(call)) return error;
+    if (isMutation) return answerLost(this.target, status);
+    if (status.code !== codes.DEADLINE_EXCEEDED) return error;
+    const message = `${formatAddress(this.target)}: timed out waiting for a response`;
+    return new KvError('KV_READ_TIMEOUT', message);
   }
 }
 
@@ -365,13 +336,9 @@ function channelTarget(target: Target): string {
   return `${family === 0 ? '' : `ipv${family}:`}${formatAddress(target)}`;
 }
 
-function isReady(client: Client): boolean {
-  return stateOf(client) === connectivityState.READY;
-}
-
-function stateOf(client: Client): connectivityState {
+function stateOf(client: Client | undefined): connectivityState {
   try {
-    return client.getChannel().getConnectivityState(false);
+    return client?.getChannel().getConnectivityState(false) ?? connectivityState.SHUTDOWN;
   } catch {
     // It throws only if the channel is closed.
     return connectivityState.SHUTDOWN;

@@ -11,7 +11,6 @@ const INTERNALS = [
       'rpc/grpc-internals/dial-credentials.ts': 'tcpConnect',
       'rpc/grpc-internals/http2-objects.ts': 'http2Servers',
       'rpc/grpc-internals/idle-pings.ts': 'keepaliveTimeMs',
-      'rpc/connection.ts': 'No connection established',
       'rpc/connection-error.ts': 'Channel closed before',
       'rpc/wire/frame-slabs.ts': 'serializeMessage',
       'server/grpc/access-gate.ts': '.register',

@@ -24,10 +24,19 @@ function lowestLayerOf(call: object): Layer | undefined {
   return undefined;
 }
 
-/** Finds the HTTP/2 stream of a server's call, or of a client's call that has its headers. */
+/** Finds the HTTP/2 stream of a server's call, or of a client's call that has found a connection. */
 export function http2StreamOf(call: object): Http2Stream | undefined {
   const layer = lowestLayerOf(call);
   return layer?.stream ?? layer?.http2Stream;
+}
+
+/** The HTTP/2 code with which a server says that it has not looked at a stream. */
+const REFUSED_STREAM = 7;
+
+/** Whether the server may have received a client's call. gRPC opens its stream only once connected. */
+export function wasSent(call: object): boolean {
+  const stream = http2StreamOf(call);
+  return stream !== undefined && stream.rstCode !== REFUSED_STREAM;
 }
 
 /** Finds the object that keeps the connection of a client's call alive. */
