@@ -30,7 +30,8 @@ export function connect(
   const { tls } = security;
   return new KvClient({
     ...env,
-    endpoints: options.endpoints,
+    // The addresses in a node's views also name the node, which the client would refuse.
+    endpoints: options.endpoints.map(({ host, port }) => ({ host, port })),
     transport: new GrpcClientTransport(env, {
       agent: COMMAND_AGENT,
       dialMs: options.dialTimeoutMs,

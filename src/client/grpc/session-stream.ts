@@ -1,10 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import {
-  isWrite,
-  type ClientRequest,
-  type ClientResult,
-} from '../../core/operations.js';
+import { isWrite, type ClientRequest, type ClientResult } from '../../core/operations.js';
 import { refuseOlder } from '../../core/releases.js';
 import type { Clock } from '../../env/clock.js';
 import { KvService } from '../../generated/kv/v1/kv.js';

@@ -54,7 +54,8 @@ async function serve(server: Server, response = REACHED) {
   return { host: '127.0.0.1', port: (server.address() as AddressInfo).port, calls, sockets };
 }
 
-function clientOf(options: SecurityOptions, ...endpoints: { host: string; port: number }[]) {
+function clientOf(options: SecurityOptions, ...nodes: { host: string; port: number }[]) {
+  const endpoints = nodes.map(({ host, port }) => ({ host, port }));
   const env = systemEnv();
   const transport = new GrpcClientTransport(env, options);
   const client = new KvClient({ ...env, transport, endpoints, routing: 'any' });
@@ -120,7 +121,7 @@ describe('a client that dials with TLS', () => {
     expect(node.sockets).toHaveLength(1);
     await expect(clientOf(LOGIN, node).put('k', 'v')).rejects.toMatchObject(failure);
     await expect(clientOf(LOGIN, node).hints(node, 'pause', 'n2')).rejects.toMatchObject(failure);
-    await expect(connect([node], LOGIN)).rejects.toMatchObject(failure);
+    await expect(connect(`${node.host}:${node.port}`, LOGIN)).rejects.toMatchObject(failure);
     expect(node.calls).toEqual([]);
   });
 
@@ -190,7 +191,9 @@ describe('a client that dials with TLS', () => {
 describe('the security options', () => {
   it('are suggested by a node that requires TLS', async () => {
     const node = await serve(createServer(), tlsRequired());
-    await expect(connect([node])).rejects.toThrow(/^127.0.0.1:\d+ requires TLS\. Pass tls: /);
+    await expect(connect(`${node.host}:${node.port}`)).rejects.toThrow(
+      /^127.0.0.1:\d+ requires TLS\. Pass tls: /,
+    );
   });
 
   it.each<[string, unknown]>([
