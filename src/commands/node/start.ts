@@ -11,13 +11,13 @@ import { leaveClusterWorker } from '../../host/supervised.js';
 export default class NodeStart extends BaseCommand {
   static override readonly summary = 'run a storage node in this process';
 
-  static override readonly description = `Start the first node of a cluster with --init and every other node with --join. On a restart, you can keep or omit these flags: the data directory identifies the node, and --init does not create another cluster.
+  static override readonly description = `Start the first node of a cluster with --init and every other node with --join. On a restart, you can keep or omit these flags: the data directory identifies the node, and --init does not create another cluster. With an empty directory, --init first listens for 5 seconds, and refuses if a cluster expects a member at this address.
 
 To use the same command on every node, pass both --init and --join. The nodes form one cluster once all nodes listed in --join are up. If one of them is already in a cluster, a node with an empty directory joins that cluster.
 
 The first write fixes which nodes own data, so pass --initial-nodes to refuse writes until that many have joined. To correct the number, restart any node with the right one.
 
-A node that joins a cluster with data waits until \`kv node join\` admits it, unless you pass --commit.
+A node that joins a cluster with data waits until \`kv node join\` admits it, unless keys lack replicas or you pass --commit.
 
 To bring back a lost cluster, start each of its nodes under its old name with --restore and an empty directory. The nodes form a new cluster, which accepts clients once all of them are restored. Later starts ignore the flag.
 

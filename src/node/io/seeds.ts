@@ -15,6 +15,8 @@ import { Backoff } from '../../stdx/backoff.js';
 /** A cluster discovered through the --join addresses. */
 export interface FoundCluster {
   readonly clusterId: string;
+  /** Its name, if a node has replied. */
+  readonly name?: string | undefined;
   /** Peer addresses of its live members, starting with the node that replied. */
   readonly seeds: readonly PeerAddress[];
   readonly stage?: SecurityStage | undefined;
@@ -161,6 +163,7 @@ function foundIn(view: DescribeView): FoundCluster {
   const others = members.filter((node) => node.nodeId !== view.nodeId);
   return {
     clusterId: view.clusterId,
+    name: view.cluster,
     stage: SECURITY_STAGES.find((one) => one === view.stage),
     seeds: [...own, ...others].map(({ nodeId, addressHost: host, peerPort: port }) => ({
       nodeId,

@@ -338,15 +338,24 @@ async function intentOf(
   if (known !== undefined)
     return { kind: 'join', ...(await checkJoin(others, { own, ...known }, env)) };
   // A node that was told to restore never founds an empty cluster.
-  if (!init || restore !== undefined) return joinIntent(await findCluster(join, env), tls);
+  if (!init || restore !== undefined) return joinIntent(await findCluster(join, env), tls, given);
   const start = { own, founders: foundersOf(join) };
   parts.setStartingError(waitsToBegin(start));
   const cluster = await beginOrJoin(start, others, env);
-  return cluster === undefined ? begin : joinIntent(cluster, tls);
+  return cluster === undefined ? begin : joinIntent(cluster, tls, given);
 }
 
-/** Refuses before the join, which would leave a member that cannot run. @throws KvError */
-function joinIntent({ stage, ...cluster }: FoundCluster, tls: PortSecurity): NodeIntent {
+/** Refuses a join that is not meant, or would leave a member that cannot run. @throws KvError */
+function joinIntent(
+  { stage, name, ...cluster }: FoundCluster,
+  tls: PortSecurity,
+  wantedName: string | undefined,
+): NodeIntent {
+  if (wantedName !== undefined && wantedName !== name)
+    throw new KvError(
+      'KV_CLUSTER_MISMATCH',
+      `--join leads to cluster ${name} (${cluster.clusterId}), but --cluster-name says ${wantedName}: correct one of them`,
+    );
   const refusal = stage && refuseStage(tls.guarded, stage);
   if (refusal !== undefined) throw refusal;
   return { kind: 'join', ...cluster };

@@ -205,7 +205,7 @@ class Primary {
       cacheHitsPerSecond: total(({ cacheHitsPerSecond }) => cacheHitsPerSecond),
       cacheMissesPerSecond: total(({ cacheMissesPerSecond }) => cacheMissesPerSecond),
       redis: first.redis && {
-        address: first.redis.address,
+        ...first.redis,
         connections: total(({ redis }) => redis?.connections),
         commandsPerSecond: total(({ redis }) => redis?.commandsPerSecond),
       },

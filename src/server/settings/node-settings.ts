@@ -93,7 +93,7 @@ export const NODE_SETTINGS = [
     value: 'text',
     helpValue: 'NAME',
     fallback: 'kv',
-    help: 'cluster name, for --init',
+    help: 'name of the cluster that --init creates, or that --join must lead to',
   },
   {
     name: 'data-dir',

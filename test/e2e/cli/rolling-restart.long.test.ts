@@ -34,6 +34,16 @@ it('restarts each node through one endpoint, and keeps the JSON clean', async ()
   expect(JSON.parse(run.stdout)).toMatchObject({ result: { steps: { length: 3 } } });
 });
 
+it('exits with 75 if it has left out a node that is down', async () => {
+  const { process, ready } = cluster.node('n3');
+  await process.kill();
+  const status = async (): Promise<string> => (await stage.command(words('status'))).stdout;
+  await expect.poll(status, { timeout: 60_000 }).toContain('1 down');
+  const { code, stderr } = await stage.command(words('cluster restart --skip n1,n2', '--', 'true'));
+  await cluster.startNode('n3', ['--listen', ready.listen, '--peer-listen', ready.peer]);
+  expect([code, stderr]).toEqual([75, expect.stringContaining('left out: n3')]);
+});
+
 it('holds its node also after Ctrl-C, which ends the command', async () => {
   const run = stage.kv(words('cluster restart --skip n2,n3', '--', 'tail', '-f', '/dev/null'));
   await expect.poll(() => run.stderr, { timeout: 60_000 }).toContain('n1: restarting');

@@ -166,6 +166,12 @@ describe('a node whose directory already belongs to a cluster', () => {
       exit: 78,
       says: new RegExp(`${n1.ready.clusterId}.*${other.ready.clusterId}`),
     });
+    const named = await refused('fresh', ['--join', other.ready.listen, '--cluster-name', 'shop']);
+    expectRefusal(named, {
+      code: 'KV_CLUSTER_MISMATCH',
+      exit: 78,
+      says: /cluster kv .* says shop/,
+    });
     await other.process.kill();
   });
 
