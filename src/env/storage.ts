@@ -124,6 +124,8 @@ export interface Storage {
   properties(): Promise<Readonly<Record<string, string>>>;
   /** Engine statistics as numbers. */
   figures(): Promise<StorageFigures>;
+  /** The size of the tables in each level, from level 0. It never waits for the engine. */
+  levelBytes(): readonly number[];
   /**
    * Flushes memory to tables and compacts a range, dropping overwritten and deleted entries. It
    * cannot be cancelled and does not block reads or writes.
@@ -249,14 +251,32 @@ export interface LogRemovals {
   outlook(group: RemovalGroup, unremovedBytes: number): GarbageOutlook;
 }
 
-/** The free space as the log's collector sees it. */
+/** The free bytes that each kind of work needs, highest first. */
+export interface SpaceThresholds {
+  /** Upkeep that takes no turns with the collector. */
+  readonly plenty: number;
+  /** New values, after some were refused. */
+  readonly resume: number;
+  readonly write: number;
+  /** Copies that let a range leave, and upkeep while a backup pins segments. */
+  readonly move: number;
+  readonly delete: number;
+  /** Removals, sweeps and purges. */
+  readonly upkeep: number;
+  /** What the collector's copy of small values must leave. */
+  readonly collect: number;
+  /** A compaction of the index. */
+  readonly compact: number;
+}
+
+/** The store's account of the free space. */
 export interface LogRoom {
-  /** An estimate. It is infinite if the disk does not report it. */
+  /** What the disk reported last, and that less the writes that it had not shown. Infinite if unknown. */
+  readonly reportedBytes: number;
   readonly freeBytes: number;
   /** Bytes that the collector has copied out of a segment that it is about to delete. */
   readonly borrowedBytes: number;
-  /** The free space without which a compaction of the index may fail. */
-  readonly indexBytes: number;
+  readonly thresholds: SpaceThresholds;
   /** Whether upkeep and the collector have stopped until other files make room. */
   readonly isExhausted: boolean;
 }
@@ -286,6 +306,8 @@ export interface LogUpkeep {
   /** The garbage above the limit at which writers wait for the collector. */
   excessBytes(): number;
   room(): LogRoom;
+  /** Asks the disk, which brings `room` up to date. */
+  measureRoom(): Promise<void>;
   /** Whether a removal, sweep or purge may write now, behind the `queuedBytes`. On a nearly full disk they take turns with the collector. */
   admitsUpkeep(queuedBytes?: number): boolean;
   /** The hold that an earlier process persisted. The caller must release it. */
@@ -355,6 +377,8 @@ export interface StorageOptions {
   readonly cacheBytes: number;
   readonly writeBufferBytes: number;
   readonly maxFileBytes: number;
+  /** Lowers the size limit of a record log's segments, so that the reserve has room to copy one. */
+  readonly maxSegmentBytes?: number | undefined;
   /** How many of the store's reads may wait for the disk at once. */
   readonly diskReads?: number | undefined;
   /** The lookups that one read of a range of the index must save to be worth its cost. */

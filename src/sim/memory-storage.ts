@@ -111,6 +111,10 @@ export class MemoryStorage implements Storage {
     return { levels: [], memoryBytes: 0 };
   }
 
+  levelBytes(): readonly number[] {
+    return [];
+  }
+
   async compact(): Promise<void> {
     if (this.#state !== 'open') return await this.#refuse();
     await this.#step('read');

@@ -3,7 +3,13 @@ import { STORE_LIMITS } from '../core/store-limits.js';
 import type { EventSink } from '../core/views/event-views.js';
 import type { NodeEnv } from '../env/env.js';
 import type { Counter } from '../env/metrics.js';
-import { SHORTAGES, type Disk, type RecordStorage } from '../env/storage.js';
+import {
+  SHORTAGES,
+  type Disk,
+  type LogRoom,
+  type LogUpkeep,
+  type Shortage,
+} from '../env/storage.js';
 import type { TaskGroup } from '../env/task-group.js';
 import { formatSize } from '../stdx/size.js';
 import type { PinnedSpaceWatch } from './pinned-space.js';
@@ -14,27 +20,15 @@ import type { PinnedSpaceWatch } from './pinned-space.js';
  */
 export type SpaceUse = 'write' | 'move' | 'delete';
 
-/** The shares of the working room (see `workingBytesOf`) that each use must leave free. */
-const LEFT_SHARE = { move: 1 / 2, delete: 1 / 8 };
-/** Writes resume when this share of the working room is free above the reserve. */
-const RESUME_SHARE = 1 / 4;
-const MIN_WORKING_BYTES = 16 * 1024 * 1024;
 /** Free space is checked early once records may have used this share of what was left for them. */
 const UNCHECKED = { share: 1 / 4, minBytes: 64 * 1024 };
 /** A delete writes its key this many times: to the log, and twice to LevelDB's log and to a table. */
 const DELETE_COPIES = 5;
 
-/** Returns the working room: the part of the reserve that a log of this size can need for its own upkeep. */
-export function workingBytesOf(reserveBytes: number, logBytes: number): number {
-  return Math.min(reserveBytes, Math.max(MIN_WORKING_BYTES, logBytes));
-}
-
-type Engine = Pick<RecordStorage, 'logFigures' | 'logUpkeep'>;
+type Log = Pick<LogUpkeep, 'room' | 'measureRoom' | 'reclaim'>;
 
 export interface DiskReserveParts {
-  readonly env: Pick<NodeEnv, 'log' | 'metrics'> & {
-    readonly disk: Pick<Disk, 'freeBytes' | 'shortage'>;
-  };
+  readonly env: Pick<NodeEnv, 'log' | 'metrics'> & { readonly disk: Pick<Disk, 'shortage'> };
   readonly events: EventSink;
   readonly tasks: TaskGroup;
   /** Records are rejected below this many free bytes. Zero lets the disk fill completely. */
@@ -42,18 +36,18 @@ export interface DiskReserveParts {
 }
 
 /**
- * Detects a nearly full disk while there is still room to finish accepted writes and for LevelDB to
- * compact. Below the reserve, new values are rejected, but reads and operations that free space
- * continue. A disk that does not report its free space is assumed to have enough.
+ * Admits records by the log's `SpaceThresholds`. On a nearly full disk, new values are rejected, but
+ * reads and operations that free space continue. A disk that does not report its space has enough.
  */
 export class DiskReserve {
   readonly #parts: DiskReserveParts;
   readonly #refusals: Counter;
-  #freeBytes: number | undefined;
+  #freeBytes = Infinity;
   #isLow = false;
-  #lacksInodes = false;
+  /** What the disk lacks, whatever free space it reports. */
+  #shortage: Shortage | undefined;
   #isChecking = false;
-  #engine: Engine | undefined;
+  #log: Log | undefined;
   #pinned: Pick<PinnedSpaceWatch, 'refresh' | 'backupBytes'> | undefined;
   /** Bytes that may be admitted before the next check. */
   #uncheckedBytes = Infinity;
@@ -70,7 +64,7 @@ export class DiskReserve {
     });
     metrics.gaugeFrom(
       { name: 'kv_disk_free_bytes', help: 'Free disk bytes at the last check, or -1 if unknown.' },
-      () => this.#freeBytes ?? -1,
+      () => this.freeBytes() ?? -1,
     );
     metrics.gaugeFrom(
       { name: 'kv_disk_reserve_bytes', help: 'Free disk bytes below which records are rejected.' },
@@ -81,7 +75,7 @@ export class DiskReserve {
         name: 'kv_disk_full',
         help: '1 while records are rejected because the disk is nearly full.',
       },
-      () => Number(this.#isLow || this.#lacksInodes),
+      () => Number(this.#isFull()),
     );
   }
 
@@ -93,16 +87,18 @@ export class DiskReserve {
 
   /** Free bytes at the last check, or undefined if the disk does not report them. */
   freeBytes(): number | undefined {
-    return this.#freeBytes;
+    const bytes = this.#log?.room().reportedBytes;
+    return bytes === Infinity ? undefined : bytes;
   }
 
   /** Returns KV_DISK_FULL while writes are rejected, otherwise undefined. */
   fullness(): KvError | undefined {
-    if (!this.#isLow)
-      return this.#lacksInodes ? new KvError('KV_DISK_FULL', SHORTAGES.inodes) : undefined;
-    const free = formatSize(this.#freeBytes ?? 0);
-    const reserve = formatSize(this.#parts.reserveBytes);
-    const lacking = formatSize(Math.max(1, this.#resumeBytes() - (this.#freeBytes ?? 0)));
+    if (!this.#isLow || this.#log === undefined)
+      return this.#shortage && new KvError('KV_DISK_FULL', SHORTAGES[this.#shortage]);
+    const { reserveBytes } = this.#parts;
+    const { write, resume } = this.#log.room().thresholds;
+    const owed = write > reserveBytes ? `, but compactions need ${formatSize(write)}` : '';
+    const lacking = formatSize(Math.max(1, resume - this.#freeBytes));
     const backupBytes = this.#pinned?.backupBytes() ?? 0;
     const remedies = [
       'enlarge the volume',
@@ -113,13 +109,13 @@ export class DiskReserve {
     ].filter((remedy) => remedy !== '');
     return new KvError(
       'KV_DISK_FULL',
-      `${free} free, --disk-reserve is ${reserve}; writes need ${lacking} more: ${remedies.join(', ')} or lower --disk-reserve`,
+      `${formatSize(this.#freeBytes)} free, --disk-reserve is ${formatSize(reserveBytes)}${owed}; writes need ${lacking} more: ${remedies.join(', ')} or lower --disk-reserve`,
     );
   }
 
   /** Admits `bytes` for a use, or counts the rejection and returns KV_DISK_FULL. */
   refuse(use: SpaceUse = 'write', bytes = 0): KvError | undefined {
-    if ((this.#isLow || this.#lacksInodes) && (use === 'write' || !this.#hasRoom(use))) {
+    if (this.#isFull() && (use === 'write' || !this.#hasRoom(use))) {
       this.#refusals.inc();
       return this.fullness();
     }
@@ -130,106 +126,84 @@ export class DiskReserve {
     return undefined;
   }
 
-  /** Sets the store to garbage-collect while the disk is full, however low its garbage ratio. */
-  reclaimFrom(engine: Engine): void {
-    this.#engine = engine;
-  }
-
   /** Keeps the figures of pinned space fresh, and names them in the advice. */
   track(pinned: Pick<PinnedSpaceWatch, 'refresh' | 'backupBytes'>): void {
     this.#pinned = pinned;
     void pinned.refresh();
   }
 
-  #workingBytes(): number {
-    return workingBytesOf(this.#parts.reserveBytes, this.#engine?.logFigures().bytes ?? 0);
+  #isFull(): boolean {
+    return this.#isLow || this.#shortage !== undefined;
   }
 
-  #resumeBytes(): number {
-    return this.#parts.reserveBytes + this.#workingBytes() * RESUME_SHARE;
+  #hasRoom(use: 'move' | 'delete'): boolean {
+    return this.#freeBytes - this.#deletedBytes >= (this.#log?.room().thresholds[use] ?? 0);
   }
 
-  #hasRoom(use: keyof typeof LEFT_SHARE): boolean {
-    return (this.#freeBytes ?? Infinity) - this.#deletedBytes >= this.#leftBytes(use);
-  }
-
-  /** The free space that a use must leave. It includes the index's room, and more than upkeep leaves. */
-  #leftBytes(use: keyof typeof LEFT_SHARE): number {
-    const indexBytes = this.#engine?.logUpkeep().room().indexBytes ?? 0;
-    const workingBytes = this.#workingBytes();
-    return Math.max(workingBytes * LEFT_SHARE[use], indexBytes + workingBytes * LEFT_SHARE.delete);
-  }
-
-  /** Checks free space now, then every few seconds. */
-  async start(): Promise<void> {
+  /** Checks free space now, then every few seconds. While it is low, the log collects all its garbage. */
+  async start(log: Log): Promise<void> {
+    this.#log = log;
     await this.#checkFreeSpace();
     const { tasks } = this.#parts;
     tasks.every(STORE_LIMITS.diskPollMs, () => {
       // A call to a hung disk cannot be cancelled, so the task group awaits neither of these calls.
       void this.#checkFreeSpace();
       void this.#pinned?.refresh();
-      if (this.#isLow && !this.#isReclaiming) tasks.spawn('reclaim', () => this.#reclaim());
+      if (this.#isLow && !this.#isReclaiming) tasks.spawn('reclaim', () => this.#reclaim(log));
     });
   }
 
   /** Checks free space, keeping the previous value if the call hangs or fails. Never rejects. */
   async #checkFreeSpace(): Promise<void> {
-    if (this.#isChecking) return;
+    const log = this.#log;
+    if (this.#isChecking || log === undefined) return;
     this.#isChecking = true;
     this.#uncheckedBytes = 0;
     const deletedBytes = this.#deletedBytes;
-    const { disk, log } = this.#parts.env;
+    const { env } = this.#parts;
     try {
-      const borrowedBytes = this.#borrowedBytes();
-      this.#freeBytes = await disk.freeBytes();
+      const { borrowedBytes } = log.room();
+      await log.measureRoom();
       this.#deletedBytes -= deletedBytes;
-      this.#setLacksInodes(disk.shortage() === 'inodes');
-      // The collector may have copied more, or deleted its segment, during the call.
-      this.#evaluate(this.#freeBytes ?? Infinity, Math.max(borrowedBytes, this.#borrowedBytes()));
+      this.#setShortage(env.disk.shortage());
+      this.#evaluate(log.room(), borrowedBytes);
     } catch (error) {
-      log.warn('could not read the free disk space', { error });
+      env.log.warn('could not read the free disk space', { error });
       this.#uncheckedBytes = Infinity;
     }
     this.#isChecking = false;
   }
 
-  #setLacksInodes(lacks: boolean): void {
-    if (lacks === this.#lacksInodes) return;
-    this.#lacksInodes = lacks;
-    if (lacks) this.#emitEvent('bad', `rejects writes: ${SHORTAGES.inodes}`);
-    else this.#emitEvent('info', 'inodes are available again');
+  #setShortage(found: Shortage | undefined): void {
+    const shortage = found === 'descriptors' ? undefined : found;
+    if (shortage === this.#shortage) return;
+    if (shortage !== undefined) this.#emitEvent('bad', `rejects writes: ${SHORTAGES[shortage]}`);
+    else this.#emitEvent('info', 'the shortage on the data disk is over');
+    this.#shortage = shortage;
   }
 
-  async #reclaim(): Promise<void> {
+  async #reclaim(log: Log): Promise<void> {
     this.#isReclaiming = true;
-    await this.#engine
-      ?.logUpkeep()
-      .reclaim(this.#parts.tasks.signal)
-      .catch((error: unknown) => {
-        this.#parts.env.log.warn('the disk is full, and garbage collection failed', { error });
-      });
+    await log.reclaim(this.#parts.tasks.signal).catch((error: unknown) => {
+      this.#parts.env.log.warn('the disk is full, and garbage collection failed', { error });
+    });
     this.#isReclaiming = false;
   }
 
-  #borrowedBytes(): number {
-    return this.#engine?.logUpkeep().room().borrowedBytes ?? 0;
-  }
-
   /** The collector may borrow up to half of the reserve without stopping writes. */
-  #evaluate(freeBytes: number, borrowedBytes: number): void {
-    const { reserveBytes } = this.#parts;
-    if (!this.#isLow && freeBytes + Math.min(borrowedBytes, reserveBytes / 2) < reserveBytes) {
+  #evaluate({ freeBytes, thresholds, borrowedBytes }: LogRoom, borrowedBefore: number): void {
+    // It may have copied more, or deleted its segment, during the measurement.
+    const lent = Math.min(Math.max(borrowedBytes, borrowedBefore), this.#parts.reserveBytes / 2);
+    this.#freeBytes = freeBytes;
+    if (!this.#isLow && freeBytes + lent < thresholds.write) {
       this.#isLow = true;
       this.#emitEvent('bad', this.fullness()?.message ?? '');
-    } else if (this.#isLow && freeBytes >= this.#resumeBytes()) {
+    } else if (this.#isLow && freeBytes >= thresholds.resume) {
       this.#isLow = false;
       this.#emitEvent('info', `disk space is available again; accepting writes`);
     }
-    const limitBytes = this.#isLow ? this.#leftBytes('delete') : reserveBytes;
-    this.#uncheckedBytes += Math.max(
-      UNCHECKED.minBytes,
-      (freeBytes - limitBytes) * UNCHECKED.share,
-    );
+    const leftBytes = freeBytes - thresholds[this.#isLow ? 'delete' : 'write'];
+    this.#uncheckedBytes += Math.max(UNCHECKED.minBytes, leftBytes * UNCHECKED.share);
   }
 
   #emitEvent(severity: 'info' | 'bad', message: string): void {

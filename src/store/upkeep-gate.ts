@@ -25,7 +25,7 @@ export function isUpkeep(pending: PendingMutation): boolean {
 }
 
 /**
- * Holds upkeep in front of the writer during the collector's turn (see `FreeingRounds`), so that it
+ * Holds upkeep in front of the writer during the collector's turn (see `isCollectorsTurn`), so that it
  * holds up no other write. Upkeep that has waited too long is answered as `overloaded`.
  */
 export class UpkeepGate {

@@ -75,7 +75,6 @@ export async function openNode(given: NodeOptions): Promise<OpenedNode> {
   const stallTasks = new TaskGroup(env.clock);
   new StallWatch(env, readiness, stallTasks).start();
   try {
-    await reserve.start();
     const { store, hashTree, notes } = await openStore({
       env,
       readiness,
@@ -91,7 +90,7 @@ export async function openNode(given: NodeOptions): Promise<OpenedNode> {
           ? (what): void => reportLoss(events, what)
           : undefined,
     });
-    reserve.reclaimFrom(store.engine);
+    await reserve.start(store.engine.logUpkeep());
     const { rebuilt } = store.engine.logFigures();
     if (rebuilt !== undefined) reportRebuilt(events, rebuilt);
     await checkCopy({ options, directory, store, events });

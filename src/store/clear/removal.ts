@@ -21,7 +21,7 @@ import {
  * **`removing`**: a scan of the index removes the records in key order, a page in each batch.
  * - On disk: each record is whole, or has left the index with its hash, counts and index entries. Its
  *   value is still in the log, followed by an entry that removes it. `m` `x` has the total of that garbage.
- * - Who waits: on a nearly full disk, the scan waits for the collector's turn (`FreeingRounds`). The
+ * - Who waits: on a nearly full disk, the scan waits for the collector's turn (`isCollectorsTurn`). The
  *   collector waits only for the store's writer, which holds back no write for it. It **discards** the
  *   remaining records of a segment instead of copying them, so in a shortage it removes in log order.
  *

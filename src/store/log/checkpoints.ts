@@ -7,12 +7,16 @@ import { CHECKPOINT_KEY, encodeCheckpoint, type Checkpoint } from './own-keys.js
 import type { RecordLog } from './record-log.js';
 import type { SegmentTable } from './segment-table.js';
 
+/** A replay writes the index's entries again, so they may take only this share of the reserve. */
+const REPLAYED = { share: 1 / 4, minBytes: 4 * 1024 * 1024 };
+
 interface CheckpointsParts {
   readonly env: { readonly clock: Clock };
   readonly index: Storage;
   readonly table: SegmentTable;
   readonly log: RecordLog;
   readonly limits: LogLimits;
+  readonly reserveBytes: number;
   /** Calls `run` when the index has caught up with the log and no write is in flight. */
   readonly atRest: (run: () => void) => Promise<void>;
 }
@@ -22,8 +26,8 @@ export class Checkpoints {
   readonly #parts: CheckpointsParts;
   readonly #turns = new TaskQueue();
   #queued = 0;
-  /** The byte count and time at the last checkpoint, and the operations since. */
-  #since = { writtenBytes: 0, operations: 0, ms: 0 };
+  /** The byte count and time at the last checkpoint, and the operations and index entries since. */
+  #since = { writtenBytes: 0, operations: 0, indexedBytes: 0, ms: 0 };
   /** The segments of the last two checkpoints. */
   #checkpointed = { last: 0, previous: 0 };
 
@@ -40,16 +44,18 @@ export class Checkpoints {
     return this.#checkpointed.previous;
   }
 
-  countOperations(operations: number): void {
+  count(operations: number, indexedBytes: number): void {
+    this.#since.indexedBytes += indexedBytes;
     this.#since.operations += operations;
   }
 
   isDue(): boolean {
     if (this.#queued > 0) return false;
-    const { log, env, limits } = this.#parts;
-    const { operations, writtenBytes, ms } = this.#since;
+    const { log, env, limits, reserveBytes } = this.#parts;
+    const { operations, indexedBytes, writtenBytes, ms } = this.#since;
     return (
       operations >= limits.checkpoint.operations ||
+      indexedBytes >= Math.max(REPLAYED.minBytes, REPLAYED.share * reserveBytes || Infinity) ||
       log.writtenBytes - writtenBytes >= limits.checkpoint.bytes ||
       env.clock.monotonicMs() - ms >= limits.checkpoint.ms
     );
@@ -68,6 +74,7 @@ export class Checkpoints {
       this.#since = {
         writtenBytes: log.writtenBytes,
         operations: 0,
+        indexedBytes: 0,
         ms: env.clock.monotonicMs(),
       };
       atRest(() => {

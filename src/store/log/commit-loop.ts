@@ -178,8 +178,9 @@ export class CommitLoop {
     locator.addEntries(entries);
     const value = sealU48(APPLIED_KEY, this.#parts.log.end.number);
     entries.push({ type: 'put', key: APPLIED_KEY, value });
-    this.#indexedBytes += sizeOf(entries);
-    this.#parts.checkpoints.countOperations(locator.operations.length);
+    const bytes = sizeOf(entries);
+    this.#indexedBytes += bytes;
+    this.#parts.checkpoints.count(locator.operations.length, bytes);
     return entries;
   }
 

@@ -25,6 +25,8 @@ import type { CarriedKeys } from './carried-keys.js';
 import { checkSegment } from './check-segment.js';
 import { Checkpoints } from './checkpoints.js';
 import { Collector } from './collector/collector.js';
+import { SpaceAccount } from './collector/space-account.js';
+import { isBelow } from './collector/space.js';
 import { CommitLoop } from './commit-loop.js';
 import type { Compression } from './compression.js';
 import type { BackgroundWrite } from './collector/evacuation.js';
@@ -70,6 +72,7 @@ export interface LogStorageParts {
 export class LogStorage extends LogReads implements RecordStorage, LogUpkeep {
   readonly #parts: LogStorageParts;
   readonly #removals: RangeRemovals;
+  readonly #account: SpaceAccount;
   readonly #commits: CommitLoop;
   readonly #checkpoints: Checkpoints;
   readonly #holds: SegmentHolds;
@@ -92,16 +95,19 @@ export class LogStorage extends LogReads implements RecordStorage, LogUpkeep {
     const write = (background: BackgroundWrite): Promise<void> => this.#commits.enqueue(background);
     const onIndexDamage = this.reportIndexDamage.bind(this);
     this.#holds = new SegmentHolds(files, parts.table, parts.hold);
+    const indexedBytes = (): number => this.#commits.indexedBytes;
+    const account = (this.#account = new SpaceAccount({ indexedBytes, ...parts }));
     this.#removals = new RangeRemovals({
       ...parts,
       write: (operations) => write({ moves: [], operations }),
-      isShort: () => this.#collector.room.freeBytes < 2 * parts.reserveBytes,
+      isShort: () => isBelow(account.snapshot(), 'plenty'),
       onWork: () => this.#collector.look(),
     });
     const collector = (this.#collector = new Collector({
       ...parts,
       removals: this.#removals,
-      indexedBytes: () => this.#commits.indexedBytes,
+      account,
+      indexedBytes,
       knownPlace: (key) => knownPlace(locating, key),
       holds: this.#holds,
       write,
@@ -171,6 +177,10 @@ export class LogStorage extends LogReads implements RecordStorage, LogUpkeep {
 
   async figures(): Promise<StorageFigures> {
     return await this.#parts.index.figures();
+  }
+
+  levelBytes(): readonly number[] {
+    return this.#parts.index.levelBytes();
   }
 
   logFigures(): LogFigures {
@@ -250,6 +260,10 @@ export class LogStorage extends LogReads implements RecordStorage, LogUpkeep {
 
   room(): LogRoom {
     return this.#collector.room;
+  }
+
+  measureRoom(): Promise<void> {
+    return this.#account.measure();
   }
 
   admitsUpkeep(queuedBytes = 0): boolean {

@@ -278,7 +278,17 @@ async function storageOf(
   const compression = new Compression({ env, carried, ...options });
   const keyFiles = new KeyFiles({ files, limits, compression, lengths: segments.keyFileLengths });
   const { random, costlyChecks } = env;
-  const log = new RecordLog({ files, keyFiles, random, costlyChecks, table, end, limits });
+  const maxBytes = options.maxSegmentBytes;
+  const log = new RecordLog({
+    files,
+    keyFiles,
+    random,
+    costlyChecks,
+    table,
+    end,
+    limits,
+    maxBytes,
+  });
   return new LogStorage({
     env,
     folder,

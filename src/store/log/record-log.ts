@@ -50,6 +50,8 @@ export interface RecordLogParts {
   readonly table: SegmentTable;
   readonly end: LogEnd;
   readonly limits: LogLimits;
+  /** A lower limit for the size of a segment. */
+  readonly maxBytes?: number | undefined;
   /** Also runs the assertions that read every frame back. The simulator sets it. */
   readonly costlyChecks?: boolean | undefined;
 }
@@ -180,8 +182,9 @@ export class RecordLog {
   }
 
   #maxBytes(): number {
-    const { table, limits } = this.#parts;
-    const { max, min } = limits.segmentBytes;
+    const { table, limits, maxBytes = Infinity } = this.#parts;
+    const { min } = limits.segmentBytes;
+    const max = Math.min(limits.segmentBytes.max, maxBytes);
     const bounded = Math.min(max, Math.max(min, table.totals.liveBytes * SEGMENT_SHARE));
     const fitting = Math.max(
       min / 2,

@@ -9,6 +9,7 @@ import { Collector } from '../../../src/store/log/collector/collector.js';
 import { KeyFiles } from '../../../src/store/log/key-files.js';
 import { LOG_LIMITS as limits } from '../../../src/store/log/log-limits.js';
 import { RangeRemovals } from '../../../src/store/log/collector/range-removals.js';
+import { SpaceAccount } from '../../../src/store/log/collector/space-account.js';
 import { SegmentHolds } from '../../../src/store/log/segment-holds.js';
 import { SegmentTable, type Segment } from '../../../src/store/log/segment-table.js';
 import { STORE_OPTIONS } from '../../../src/store/store-options.js';
@@ -47,13 +48,20 @@ async function visitsOfIdleCollector(segments: number): Promise<number> {
     log: { end: { segment: segments, position: 0, number: 0 }, sealEarly: async () => undefined },
     write: async () => undefined,
   });
+  const env = {
+    disk,
+    clock: new SimProcess('n1', scheduler),
+    log: new LogRecorder().logger('log'),
+  };
+  const log = { firstBytes: 0, writtenBytes: 0, fitInto: nothing };
+  const parts = { env, log, index, table, limits, indexedBytes: () => 0 };
+  const account = new SpaceAccount({ ...parts, reserveBytes: 0, maxFileBytes: 0 });
+  // The account looks at every segment once, at startup.
+  table.visits = 0;
   const collector = new Collector({
-    env: { disk, clock: new SimProcess('n1', scheduler), log: new LogRecorder().logger('log') },
-    ...{ files, table, limits, reserveBytes: 0, maxFileBytes: 0, indexedBytes: () => 0 },
+    ...{ ...parts, files, account, removals },
     keyFiles: new KeyFiles({ files, limits, lengths: new Map() }),
     holds: new SegmentHolds(files, table),
-    ...{ index, removals },
-    log: { firstBytes: 0, writtenBytes: 0, fitInto: nothing },
     ...{ knownPlace: nothing, onCorrupt: nothing, onIndexDamage: nothing },
     ...{ checkpointed: () => 0, checkpoint: async () => undefined, gapBefore: () => 0 },
     compression: { wants: nothing, converted: nothing },

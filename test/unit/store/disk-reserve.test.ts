@@ -1,12 +1,16 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { STORE_LIMITS } from '../../../src/core/store-limits.js';
+import type { Disk } from '../../../src/env/storage.js';
 import { TaskGroup } from '../../../src/env/task-group.js';
 import { eachTurn } from '../../../src/host/turn.js';
 import { MemoryDisk } from '../../../src/sim/memory-disk.js';
 import { LogRecorder, MetricsRecorder } from '../../../src/sim/recorders.js';
+import { replacing } from '../../../src/sim/run/replacing.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { SimProcess } from '../../../src/sim/sim-process.js';
 import { DiskReserve } from '../../../src/store/disk-reserve.js';
+import type { LogStorage } from '../../../src/store/log/log-storage.js';
+import { keyOf, openLog, valueOf } from '../../support/store/log-harness.js';
 
 const RESERVE = 1_000_000;
 
@@ -17,22 +21,30 @@ let metrics: MetricsRecorder;
 let log: LogRecorder;
 let reserve: DiskReserve;
 let tasks: TaskGroup;
+let storage: LogStorage;
+/** What the disk reports instead of its free space. */
+let staleBytes: number | undefined;
 /** Whether free-space queries succeed. */
 let responses: boolean;
 
-function reserveOf(reserveBytes: number): DiskReserve {
+async function start(freeBytes?: number, reserveBytes = RESERVE): Promise<void> {
   const clock = new SimProcess('n1', scheduler);
-  const requested = {
-    shortage: () => undefined,
-    freeBytes: () => (responses ? disk.freeBytes() : Promise.reject(new Error('no such mount'))),
-  };
+  const requested = replacing<Disk>(disk, {
+    freeBytes: async () => {
+      if (!responses) throw new Error('no such mount');
+      return staleBytes ?? (await disk.freeBytes());
+    },
+  });
+  storage = await openLog(requested, { clock, reserveBytes, isStarted: false });
+  disk.setFreeBytes(freeBytes);
   const env = { clock, disk: requested, metrics, log: log.logger('disk') };
   const sink = {
     emit: ({ severity, message }: { severity: string; message: string }) =>
       void events.push(`${severity}: ${message}`),
   };
   tasks = new TaskGroup(clock);
-  return new DiskReserve({ tasks, env, events: sink, reserveBytes });
+  reserve = new DiskReserve({ tasks, env, events: sink, reserveBytes });
+  await reserve.start(storage);
 }
 
 beforeEach(() => {
@@ -42,7 +54,7 @@ beforeEach(() => {
   events = [];
   metrics = new MetricsRecorder();
   log = new LogRecorder();
-  reserve = reserveOf(RESERVE);
+  staleBytes = undefined;
 });
 
 async function leave(freeBytes: number | undefined): Promise<void> {
@@ -52,8 +64,7 @@ async function leave(freeBytes: number | undefined): Promise<void> {
 
 describe('the disk reserve', () => {
   it('is checked before the first write and every few seconds', async () => {
-    disk.setFreeBytes(RESERVE - 1);
-    await reserve.start();
+    await start(RESERVE - 1);
     expect(reserve.fullness()).toMatchObject({ code: 'KV_DISK_FULL' });
     await leave(10 * RESERVE);
     expect(reserve.fullness()).toBeUndefined();
@@ -65,7 +76,7 @@ describe('the disk reserve', () => {
   });
 
   it('emits one event per transition, with a hysteresis of a quarter', async () => {
-    await reserve.start();
+    await start();
     for (const free of [RESERVE, RESERVE - 1, 5, RESERVE, RESERVE * 1.25 - 1]) await leave(free);
     expect(reserve.fullness()).toBeDefined();
     expect(events).toEqual([expect.stringMatching(/^bad: .*--disk-reserve/)]);
@@ -75,7 +86,7 @@ describe('the disk reserve', () => {
   });
 
   it('lets moves use half of it, and deletes all but an eighth', async () => {
-    await reserve.start();
+    await start();
     const admitted = async (share: number): Promise<string> => {
       await leave(RESERVE * share);
       return (['write', 'move', 'delete'] as const).filter((use) => !reserve.refuse(use)).join();
@@ -87,9 +98,7 @@ describe('the disk reserve', () => {
   });
 
   it('asks no more of a small store because it is huge', async () => {
-    reserve = reserveOf(1e12);
-    disk.setFreeBytes(1e8);
-    await reserve.start();
+    await start(1e8, 1e12);
     expect(reserve.refuse('delete')).toBeUndefined();
     await leave(1e12 + 1e7);
     expect(reserve.refuse()).toBeUndefined();
@@ -97,8 +106,7 @@ describe('the disk reserve', () => {
 
   it('stops a fast writer between two regular checks', async () => {
     let freeBytes = 20 * RESERVE;
-    disk.setFreeBytes(freeBytes);
-    await reserve.start();
+    await start(freeBytes);
     while (freeBytes > 0 && reserve.refuse('write', 10_000) === undefined) {
       disk.setFreeBytes((freeBytes -= 20_000));
       await scheduler.advance(0);
@@ -106,9 +114,32 @@ describe('the disk reserve', () => {
     expect(freeBytes).toBeGreaterThan(0.8 * RESERVE);
   });
 
+  it('stops a writer although the disk does not show its writes yet', async () => {
+    await start((staleBytes = 2 * RESERVE));
+    for (let n = 0; reserve.refuse('write', 10_000) === undefined; n++) {
+      const key = keyOf(`d${n}`);
+      await storage.write([{ type: 'put', key, value: valueOf(key, n, 10_000) }]);
+    }
+    expect(await disk.freeBytes()).toBeGreaterThan(0.8 * RESERVE);
+  });
+
+  it('counts each write once when the disk shows it, and forgets one that it never shows', async () => {
+    await start((staleBytes = 9 * RESERVE));
+    const key = keyOf('d');
+    const hiddenAfter = async (ms: number): Promise<number> => {
+      await scheduler.advance(ms);
+      const { reportedBytes, freeBytes } = storage.room();
+      return Math.round((reportedBytes - freeBytes) / 10_000);
+    };
+    await storage.write([{ type: 'put', key, value: valueOf(key, 1, 100_000) }]);
+    expect(await hiddenAfter(4_000)).toBe(10);
+    staleBytes -= 60_000;
+    expect(await hiddenAfter(26_000)).toBe(4);
+    expect(await hiddenAfter(10_000)).toBe(0);
+  });
+
   it('exports its rejections and state as metrics', async () => {
-    disk.setFreeBytes(7);
-    await reserve.start();
+    await start(7);
     expect(reserve.refuse()).toBeDefined();
     expect(reserve.refuse()).toBeDefined();
     reserve.fullness();
@@ -123,19 +154,18 @@ describe('the disk reserve', () => {
     expect(metrics.value('kv_disk_full_refusals_total')).toBe(2);
   });
 
-  it('rejects nothing if it is zero or the free space is unknown', async () => {
-    const none = reserveOf(0);
-    disk.setFreeBytes(0);
-    await none.start();
-    expect(none.fullness()).toBeUndefined();
-    disk.setFreeBytes(undefined);
-    await reserve.start();
+  it('rejects nothing if it is zero', async () => {
+    await start(0, 0);
+    expect(reserve.fullness()).toBeUndefined();
+  });
+
+  it('rejects nothing if the free space is unknown', async () => {
+    await start();
     expect(reserve.fullness()).toBeUndefined();
   });
 
   it('keeps its state and logs the error if the free-space query fails', async () => {
-    disk.setFreeBytes(1);
-    await reserve.start();
+    await start(1);
     responses = false;
     await leave(10 * RESERVE);
     expect(reserve.fullness()).toBeDefined();
@@ -146,7 +176,7 @@ describe('the disk reserve', () => {
   });
 
   it('is no longer checked once stopped', async () => {
-    await reserve.start();
+    await start();
     tasks.abort();
     await leave(0);
     expect(reserve.fullness()).toBeUndefined();

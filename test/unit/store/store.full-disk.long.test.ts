@@ -62,7 +62,6 @@ class SmallDisk {
     const reserveBytes = this.diskBytes / 25;
     const tasks = new TaskGroup(env.clock);
     this.reserve = new DiskReserve({ tasks, env, events: { emit: () => undefined }, reserveBytes });
-    await this.reserve.start();
     const opening = Store.open({
       env: { ...env, meter: new LatencyMeter(env.clock), records: new LogDisk(env, LIMITS) },
       readiness: { fail: () => undefined },
@@ -70,7 +69,7 @@ class SmallDisk {
       refuses: (use, bytes) => this.reserve.refuse(use, bytes),
     });
     this.store = await this.scheduler.settle(opening, HOUR_MS);
-    this.reserve.reclaimFrom(this.store.engine);
+    await this.reserve.start(this.store.engine.logUpkeep());
     this.keys = Math.floor((this.diskBytes * liveShare) / this.valueBytes);
     await this.put(this.keys, (n) => n);
     return this;

@@ -17,6 +17,10 @@ const RESERVE_SHARE = 1 / 25;
 const RESERVE_MIN = { bytes: 24 * MIB, share: 1 / 4 };
 /** The default reserve holds this many tables, because a compaction deletes its inputs last. */
 const RESERVE_TABLES = 32;
+/** It also holds this many segments, so that deletes leave the collector the room to copy one. */
+const RESERVE_SEGMENTS = 4;
+/** It grows with a large volume until that allows the largest segments, which keeps their number low. */
+const RESERVE_GROWN = { share: 1 / 1024, maxBytes: 1024 * MIB };
 /** An index entry takes 56 bytes for a record of 10 KB. */
 const INDEX_SHARE = 56 / 10_000;
 /** Tables grow to keep their number below this. Each compaction lists them all. */
@@ -94,7 +98,12 @@ export function nodeSizes(settings: SizeSettings, machine: Machine): NodeSizes {
     machine.descriptors,
     indexBytes / tableBytes,
   );
-  const typicalBytes = Math.max(STORE_LIMITS.diskReserveBytes, RESERVE_TABLES * tableBytes);
+  const grownBytes = Math.min(RESERVE_GROWN.maxBytes, machine.volumeBytes * RESERVE_GROWN.share);
+  const typicalBytes = Math.max(
+    STORE_LIMITS.diskReserveBytes,
+    grownBytes,
+    RESERVE_TABLES * tableBytes,
+  );
   const defaultBytes = Math.ceil(typicalBytes * volumeScale);
   return {
     memoryBytes,
@@ -114,6 +123,7 @@ export function nodeSizes(settings: SizeSettings, machine: Machine): NodeSizes {
       cacheBytes: Math.max(share(16, Infinity), Math.floor(leftBytes / 2)),
       writeBufferBytes,
       maxFileBytes: Math.max(MIB, Math.min(tableBytes, Math.ceil(defaultBytes / RESERVE_TABLES))),
+      maxSegmentBytes: Math.ceil(defaultBytes / RESERVE_SEGMENTS),
       diskReads: READS_PER_THREAD * Math.max(2, machine.threads - OTHER_THREADS),
     },
   };

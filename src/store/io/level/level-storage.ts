@@ -244,6 +244,13 @@ export class LevelStorage implements Storage {
     }
   }
 
+  levelBytes(): readonly number[] {
+    const bytes = Array.from({ length: LEVELS }, () => 0);
+    for (const { level, tables } of this.#tables.current.runs)
+      for (const { listed } of tables) bytes[level]! += listed.bytes;
+    return bytes;
+  }
+
   /** Data blocks decoded and bytes read from tables so far, by lookups and iterations. */
   readCounts(): { readonly blocks: number; readonly bytes: number } {
     return { ...this.#cache.counts };

@@ -3,9 +3,10 @@ import type { LogLimits } from '../log-limits.js';
 import type { RecordLog } from '../record-log.js';
 import type { SegmentHolds } from '../segment-holds.js';
 import type { Segment, SegmentTable } from '../segment-table.js';
-import { FreeSpace } from './free-space.js';
 import { ReceiptAllowance } from './receipt-allowance.js';
 import type { RemovedGarbage } from './removed-garbage.js';
+import type { SpaceAccount } from './space-account.js';
+import { roomOf } from './space.js';
 
 export interface GarbagePressureParts {
   readonly keyFiles: KeyFiles;
@@ -17,14 +18,19 @@ export interface GarbagePressureParts {
   readonly table: SegmentTable;
   readonly log: Pick<RecordLog, 'fitInto'>;
   readonly limits: LogLimits;
-  /** The free space below which the node rejects writes. */
-  readonly reserveBytes: number;
+  readonly account: SpaceAccount;
 }
 
+/**
+ * What happens as garbage takes a growing share of the spare space. Each response rises from
+ * nothing at `from` to its full strength at `to`. An earlier start would rewrite more live data.
+ */
+const COLLECTING = { from: 0.6, to: 0.7 };
+const THROTTLING = { from: 0.7, to: 0.9 };
 /** Collection starts at the latest when garbage takes this share of the room above the reserve. */
 const GARBAGE_SHARE = 1 / 8;
 /**
- * The garbage of removed ranges makes space short only up to this share of the log, so the collector
+ * The garbage of removed ranges crowds the disk only up to this share of the log, so the collector
  * hurries for it once the room is less than a tenth of the log.
  */
 const REMOVED_SHARE = 0.15;
@@ -36,34 +42,39 @@ const PINNED_SHARE = 0.5;
  * of removed ranges is outside the ratio.
  */
 export class GarbagePressure {
-  readonly space: FreeSpace;
   readonly allowance: ReceiptAllowance;
   readonly #parts: GarbagePressureParts;
   /** Live bytes of the segments that hold a corrupt record. A segment is retried when its count changes. */
   readonly #stuck = new Map<number, number>();
   /** The room above the reserve that the log would have without garbage, at the last check. */
   #spareBytes = Infinity;
-  /** While space is short, the garbage in a backup's segments, which no collection would free. */
+  /** While the disk is crowded, the garbage in a backup's segments, which no collection would free. */
   #pinnedBytes = 0;
 
   constructor(parts: GarbagePressureParts) {
     this.#parts = parts;
     this.allowance = new ReceiptAllowance(parts.limits);
-    this.space = new FreeSpace(parts.table, parts.reserveBytes);
   }
 
   /** From 0 (nothing to do) to 1 (full speed). */
   get value(): number {
-    return Math.max(this.ratio, this.space.pressure(this.#pressingBytes()));
+    return Math.max(this.ratio, this.#response(COLLECTING));
   }
 
-  get isShort(): boolean {
-    return this.space.pressure(this.#pressingBytes()) > 0;
+  /** Whether garbage takes most of the space that new values could use. */
+  get isCrowded(): boolean {
+    return this.#response(COLLECTING) > 0;
   }
 
   /** How strictly writers must wait for the collector, from 0 to 1. */
   get shortage(): number {
-    return this.space.shortage(this.#pressingBytes());
+    return this.#response(THROTTLING);
+  }
+
+  /** How much the log may grow by decompression: live data stays under 3/4 of the usable space. */
+  get growthBytes(): number {
+    const { account, table } = this.#parts;
+    return (3 * roomOf(account.snapshot()) - table.totals.liveBytes) / 4;
   }
 
   /** The pressure from the garbage ratio. Key files count, because the limit is on disk use. */
@@ -91,31 +102,25 @@ export class GarbagePressure {
     return Math.max(0, bytes - liveBytes - garbageOf(this.stuckSegments()) - this.#pinnedBytes);
   }
 
-  /**
-   * Takes a measurement of the free space. Returns the number below which a backup pins the segments,
-   * if that matters, and the room that a copy of one of those may use.
-   */
-  async measured(
-    freeBytes: number,
-    nowMs: number,
-  ): Promise<{ readonly below: number; readonly roomBytes: number }> {
-    const { holds, table, log, limits, removals } = this.#parts;
-    this.allowance.update(nowMs, freeBytes);
-    this.space.measured(freeBytes);
-    const { roomBytes } = this.space;
+  /** Follows a measurement of the space, and returns the segments that a backup pins, if that matters. */
+  async measured(nowMs: number): Promise<{ readonly below: number; readonly roomBytes: number }> {
+    const { account, holds, table, log, limits, removals } = this.#parts;
+    const space = account.snapshot();
+    const roomBytes = roomOf(space);
+    this.allowance.update(nowMs, space.freeBytes);
     this.#spareBytes = roomBytes + this.garbageBytes + this.#pinnedBytes;
     log.fitInto(this.#spareBytes);
     // Moving records out of a backup's segments only takes space, so it stays above the reserve,
-    // and stops when space is short.
-    const isShort = this.space.pressure(this.#pressingBytes() + this.#pinnedBytes) > 0;
-    const isNearReserve = isShort || roomBytes * PINNED_SHARE < limits.segmentBytes.max;
+    // and stops when the disk is crowded.
+    const isCrowded = this.#response(COLLECTING, this.#pinnedBytes) > 0;
+    const isNearReserve = isCrowded || roomBytes * PINNED_SHARE < limits.segmentBytes.max;
     const hasCleanup = removals.isUnderWay || removals.garbage.bytes > 0;
     const pinnedBelow = isNearReserve || hasCleanup ? await holds.pinnedBelow(table.all()) : 0;
     removals.garbage.pinnedBelow = pinnedBelow;
     const below = isNearReserve ? pinnedBelow : 0;
-    const pinned = isShort && below > 0 ? table.all().filter(({ number }) => number < below) : [];
+    const pinned = isCrowded && below > 0 ? table.all().filter(({ number }) => number < below) : [];
     this.#pinnedBytes = garbageOf(pinned.filter((segment) => !this.isStuck(segment)));
-    return { below, roomBytes: isShort ? 0 : roomBytes * PINNED_SHARE };
+    return { below, roomBytes: isCrowded ? 0 : roomBytes * PINNED_SHARE };
   }
 
   markStuck({ number, liveBytes }: Segment): void {
@@ -142,10 +147,14 @@ export class GarbagePressure {
     return Math.max(0, this.garbageBytes - this.#parts.removals.garbage.bytes);
   }
 
-  /** The garbage that counts against the free space. */
-  #pressingBytes(): number {
-    const removedBytes = REMOVED_SHARE * this.#parts.table.totals.bytes;
-    return Math.min(this.garbageBytes, this.#writersBytes() + removedBytes);
+  /** The strength of a response, from 0 to 1, to the garbage that counts against the free space. */
+  #response({ from, to }: typeof COLLECTING, moreBytes = 0): number {
+    const space = this.#parts.account.snapshot();
+    const removedBytes = REMOVED_SHARE * space.logBytes;
+    const pressingBytes = Math.min(this.garbageBytes, this.#writersBytes() + removedBytes);
+    const bytes = pressingBytes + moreBytes - space.borrowedBytes;
+    if (bytes <= 0) return 0;
+    return Math.max(0, Math.min(1, (bytes / (bytes + roomOf(space)) - from) / (to - from)));
   }
 }
 

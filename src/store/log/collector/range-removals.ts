@@ -102,7 +102,7 @@ export class RangeRemovals implements LogRemovals {
 
   collect(group: RemovalGroup): void {
     if (this.#isWorthCollecting()) this.garbage.startCollecting(group);
-    else this.garbage.forget(group);
+    else this.end(group);
     this.#parts.onWork();
   }
 
@@ -116,14 +116,10 @@ export class RangeRemovals implements LogRemovals {
     return { ...outlook, leftBytes: 0, stayingBytes: outlook.stayingBytes + outlook.leftBytes };
   }
 
-  /** Returns the next segment to collect for a finished removal. */
-  nextVictim(isEligible: (segment: Segment) => boolean): Segment | undefined {
-    const active = this.#parts.log.end.segment;
-    const victim = this.isUnderWay
-      ? undefined
-      : this.garbage.next((segment) => segment.number < active && isEligible(segment));
-    if (!this.garbage.has('unowned')) this.#emptied.clear();
-    return victim;
+  /** Ends a cleanup. What is left of it becomes garbage of the writers. */
+  end(group: RemovalGroup): void {
+    this.garbage.forget(group);
+    if (group === 'unowned') this.#emptied.clear();
   }
 
   /** Returns the operations for the frame that drops a segment. */
@@ -136,17 +132,6 @@ export class RangeRemovals implements LogRemovals {
   /** Whether the segment may hold records that an announced removal has yet to reach. */
   holdsDoomed({ number }: Segment): boolean {
     return this.isUnderWay && number <= this.#doomed.last && !this.#doomed.discarded.has(number);
-  }
-
-  /** Returns such a segment from `first` on. The one with the most garbage is likely to hold the most. */
-  nextDoomed(first: number): Segment | undefined {
-    const liveShare = ({ liveBytes, bytes }: Segment): number => liveBytes / bytes;
-    let best: Segment | undefined;
-    for (const segment of this.#parts.table.all().slice(0, -1)) {
-      if (segment.number < first || !this.holdsDoomed(segment)) continue;
-      if (best === undefined || liveShare(segment) < liveShare(best)) best = segment;
-    }
-    return best;
   }
 
   /** Has the store remove those records of a segment now, while there is room for their entries. */

@@ -3,6 +3,7 @@ import { namespaceOfKey, REMOVED_BYTES, removedBytesKey, sealU48 } from '../../s
 import type { CarriedKeys } from '../carried-keys.js';
 import type { FrameOperation } from '../frame.js';
 import type { Segment, SegmentTable } from '../segment-table.js';
+import type { Snapshot } from './next-work.js';
 
 /** A segment is rewritten for a removal if that has freed this share of it. */
 const MIN_SHARE = 0.1;
@@ -125,7 +126,7 @@ export class RemovedGarbage {
     this.#unsaved.add(id);
   }
 
-  /** Lets `next` return the group's segments. */
+  /** Lets `nextCleanup` return the group. */
   startCollecting(id: RemovalGroup): void {
     const group = this.#groups.get(id);
     if (group !== undefined) group.isCollecting = true;
@@ -151,20 +152,12 @@ export class RemovedGarbage {
     if (oldest !== undefined && this.#ended.size > ENDED_KEPT) this.#ended.delete(oldest);
   }
 
-  /**
-   * Returns the next segment to collect, and forgets the groups that have none left. Small groups
-   * go first. Within a group, the oldest segment does, because the removals in later ones are then
-   * no longer needed.
-   */
-  next(isEligible: (segment: Segment) => boolean): Segment | undefined {
-    for (const [id, { bySegment }] of this.#collecting().sort((a, b) => a[1].bytes - b[1].bytes)) {
-      const found = this.#table
-        .all()
-        .find((one) => bySegment.has(one.number) && this.isWorthRewriting(one) && isEligible(one));
-      if (found !== undefined) return found;
-      this.forget(id);
-    }
-    return undefined;
+  /** Returns the group to collect next. Small groups go first. */
+  nextCleanup(): Snapshot['cleanup'] {
+    const [first] = this.#collecting().sort((a, b) => a[1].bytes - b[1].bytes);
+    if (first === undefined) return undefined;
+    const [group, { bySegment }] = first;
+    return { group, wants: (one) => bySegment.has(one.number) && this.isWorthRewriting(one) };
   }
 
   isWorthRewriting(segment: Segment, minBytes = 0): boolean {

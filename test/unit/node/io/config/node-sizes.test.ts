@@ -102,12 +102,18 @@ it.each([
   { volumeBytes: 64 * MIB, flags: {}, reserveBytes: 16 * MIB },
   { volumeBytes: 2_000 * MIB, flags: {}, reserveBytes: 80 * MIB },
   { volumeBytes: 500 * MIB, flags: { 'disk-reserve': '512MiB' }, reserveBytes: 512 * MIB },
-  { volumeBytes: 1e12, flags: {}, reserveBytes: 512 * MIB },
+  { volumeBytes: 500e9, flags: {}, reserveBytes: 512 * MIB },
+  { volumeBytes: 2e12, flags: {}, reserveBytes: GIB },
   { volumeBytes: 0, flags: {}, reserveBytes: 512 * MIB },
-])(
-  'only the default reserve follows a small volume: %j',
-  ({ flags, volumeBytes, reserveBytes }) => {
-    expect(sizes(flags, { volumeBytes }).diskReserveBytes).toBe(reserveBytes);
+])('only the default reserve follows the volume: %j', ({ flags, volumeBytes, reserveBytes }) => {
+  expect(sizes(flags, { volumeBytes }).diskReserveBytes).toBe(reserveBytes);
+});
+
+it.each([1e8, 1e9, 16e9, 500e9, 1e12, 10e12])(
+  'the default reserve of %d bytes holds four segments',
+  (volumeBytes) => {
+    const { storage, diskReserveBytes } = sizes({}, { volumeBytes });
+    expect(storage.maxSegmentBytes).toBe(Math.ceil(diskReserveBytes / 4));
   },
 );
 
