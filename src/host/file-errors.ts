@@ -1,3 +1,4 @@
+import { constants } from 'node:os';
 import { KvError } from '../core/errors.js';
 import { asError, errorCode } from '../stdx/as-error.js';
 
@@ -13,16 +14,23 @@ const CAUSES: Readonly<Record<string, string>> = {
   EDQUOT: 'the disk quota is used up',
 };
 
+/** Like `errorCode`, but also names the errors that Node.js calls "Unknown system error". */
+export function systemErrorCode(error: unknown): string {
+  const errno = error instanceof Error && 'errno' in error ? error.errno : undefined;
+  const unnamed = ['EDQUOT', 'ESTALE'] as const;
+  return unnamed.find((name) => errno === -constants.errno[name]) ?? errorCode(error);
+}
+
 /** Words a system error as `cannot ACTION: cause`. A coded error is returned as it is. */
 export function fileFailure(action: string, cause: unknown): KvError {
   if (cause instanceof KvError) return cause;
-  const why = CAUSES[errorCode(cause)] ?? asError(cause).message;
+  const why = CAUSES[systemErrorCode(cause)] ?? asError(cause).message;
   return new KvError('KV_IO_FAILED', `cannot ${action}: ${why}`, { cause });
 }
 
 /** Whether a file does not exist. NFS reports ESTALE for one that another host has just deleted. */
 export function isMissing(error: unknown): boolean {
-  return ['ENOENT', 'ESTALE'].includes(errorCode(error));
+  return ['ENOENT', 'ESTALE'].includes(systemErrorCode(error));
 }
 
 /**

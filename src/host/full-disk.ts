@@ -1,15 +1,23 @@
-/** System error codes for a full file system and an exceeded quota. */
-const FULL_CODES: ReadonlySet<unknown> = new Set(['ENOSPC', 'EDQUOT']);
-/** LevelDB reports these errors only as text. */
-const FULL_TEXT = /no space left on device|disk quota exceeded/i;
+import { systemErrorCode } from './file-errors.js';
+
+const ADVICE = {
+  space:
+    'The disk is full: free some space or inodes, enlarge the volume, or move the data directory to a larger one. A node accepts writes only while free space exceeds --disk-reserve.',
+  quota: 'The disk quota is used up: raise it, or remove other files that count against it.',
+};
+
+/** Says what an operation has run out of. LevelDB reports that only as text. */
+export function lackedRoom(error: unknown): keyof typeof ADVICE | undefined {
+  if (!(error instanceof Error)) return undefined;
+  const code = systemErrorCode(error);
+  if (code === 'EDQUOT' || /quota exceeded/i.test(error.message)) return 'quota';
+  return code === 'ENOSPC' || /no space left on device/i.test(error.message) ? 'space' : undefined;
+}
 
 /** Returns advice for a disk-full error, or undefined for any other error. */
 export function fullDiskAdvice(error: unknown): string | undefined {
-  if (!(error instanceof Error)) return undefined;
-  const isFull = ('code' in error && FULL_CODES.has(error.code)) || FULL_TEXT.test(error.message);
-  return isFull
-    ? 'The disk is full: free some space or inodes, enlarge the volume, or move the data directory to a larger one. A node accepts writes only while free space exceeds --disk-reserve.'
-    : undefined;
+  const lacked = lackedRoom(error);
+  return lacked && ADVICE[lacked];
 }
 
 /** Adds what to do to the message of an error that a full disk or the descriptor limit caused. */

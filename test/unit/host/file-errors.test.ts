@@ -1,9 +1,27 @@
+import { constants } from 'node:os';
+import { getSystemErrorName } from 'node:util';
 import { expect, it } from 'vitest';
-import { unlessMissing } from '../../../src/host/file-errors.js';
+import { fileFailure, unlessMissing } from '../../../src/host/file-errors.js';
+import { fullDiskAdvice } from '../../../src/host/full-disk.js';
 
-const failing = (code: string) => Promise.reject(Object.assign(new Error(code), { code }));
+type Name = keyof typeof constants.errno;
 
-it.each(['ENOENT', 'ESTALE'])('%s means that a file is missing', async (code) => {
+/** Node.js has no name for EDQUOT and ESTALE. Their code is "Unknown system error -122" or the like. */
+function systemError(name: Name): Error {
+  const errno = -constants.errno[name];
+  const code = getSystemErrorName(errno);
+  return Object.assign(new Error(`${code}: ${code}, write`), { errno, code, syscall: 'write' });
+}
+
+const failing = (name: Name) => Promise.reject(systemError(name));
+
+it('a used-up quota is named, whether Node.js or LevelDB reports it', () => {
+  expect(fileFailure('write a', systemError('EDQUOT')).message).toContain('quota is used up');
+  for (const error of [systemError('EDQUOT'), new Error('IO error: 5.ldb: Disk quota exceeded')])
+    expect(fullDiskAdvice(error)).toContain('quota is used up');
+});
+
+it.each(['ENOENT', 'ESTALE'] as const)('%s means that a file is missing', async (code) => {
   await expect(unlessMissing(failing(code))).resolves.toBeUndefined();
 });
 

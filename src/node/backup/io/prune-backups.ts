@@ -21,7 +21,7 @@ import {
   renewHold,
   type RestoreHold,
 } from '../../../host/backup/restore-holds.js';
-import { fileFailure, isMissing } from '../../../host/file-errors.js';
+import { fileFailure, isMissing, systemErrorCode } from '../../../host/file-errors.js';
 import { asError, errorCode } from '../../../stdx/as-error.js';
 import { utf8Encode } from '../../../stdx/bytes.js';
 
@@ -99,7 +99,7 @@ async function currentHolds(
  * on these writes, and a full disk is when the deletion is needed most.
  */
 function unlessUnwritable(error: unknown): void {
-  if (!['ENOSPC', 'EDQUOT', 'EACCES', 'EPERM'].includes(errorCode(asError(error).cause)))
+  if (!['ENOSPC', 'EDQUOT', 'EACCES', 'EPERM'].includes(systemErrorCode(asError(error).cause)))
     throw error;
 }
 
