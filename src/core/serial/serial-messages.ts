@@ -92,7 +92,7 @@ type PartitionStep =
       readonly ballot: Version;
       readonly keys: readonly Uint8Array[];
       readonly ids: readonly Uint8Array[];
-      /** The requests with these ids only delete, so they may use part of the disk reserve. */
+      /** The requests with these ids only delete or shrink values, so they may use part of the disk reserve. */
       readonly onlyDeletes?: boolean | undefined;
       readonly range?: PartitionRange | undefined;
     }

@@ -302,6 +302,7 @@ export class Acceptor {
     if (rejection !== undefined) return rejection;
     this.#assertMayVote(lane, request.ballot);
     lane.promised = request.ballot;
+    if (request.onlyDeletes === true) lane.freeing = request.ballot;
     return reply;
   }
 
@@ -362,7 +363,7 @@ export class Acceptor {
     if (rejection !== undefined) return rejection;
     if (isSame(ballot, lane.open?.ballot) || isSame(ballot, lane.head?.ballot))
       return { kind: 'accepted', sequence: store.sequence() };
-    this.#refuseWhenFull(open);
+    this.#refuseWhenFull(lane, open);
     const before = predecessorOf(lane, proposal);
     if (before === 'lacks') return LACKS;
     const openRecords = verifyRecords(address, proposal.records);
@@ -392,10 +393,13 @@ export class Acceptor {
    * Refuses a new write if the disk or the memory for open proposals is full. An empty proposal,
    * and one that is being finished, always pass, because reads depend on them.
    */
-  #refuseWhenFull({ ballot, proposal }: OpenProposal): void {
+  #refuseWhenFull({ freeing }: Lane, { ballot, proposal }: OpenProposal): void {
     if (proposal.receipts.length === 0 || !isSame(ballot, proposal.version)) return;
     // The log holds the proposal and then its records.
-    this.#requireSpace(useOf(proposal), 2 * proposalBytes(proposal));
+    this.#requireSpace(
+      isSame(ballot, freeing) ? 'delete' : useOf(proposal),
+      2 * proposalBytes(proposal),
+    );
     if (this.#parts.lanes.openBytes > SERIAL_LIMITS.openBytes)
       throw new KvError('KV_OVERLOADED', 'too many proposals are waiting for their commits');
   }

@@ -21,6 +21,8 @@ export function nameOf({ namespace, partition }: Omit<PartitionAddress, 'token'>
 export class Lane implements AcceptorState {
   readonly address: PartitionAddress;
   promised: Version;
+  /** The last promised ballot that only deletes or shrinks values, and so may use the disk reserve. */
+  freeing: Version | undefined = undefined;
   /** The newest commit, valid once `isLoaded` is set. Like `open`, it shows only durable state. */
   head: Vote | undefined = undefined;
   open: OpenProposal | undefined = undefined;

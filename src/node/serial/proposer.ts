@@ -24,6 +24,7 @@ import { isUserId } from './receipts.js';
 import { failureOf, isRefusedByAll, timeoutOf, withOutcome } from './round-failure.js';
 import { Round, type ProposerParts } from './round.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
+import { mayShrink, onlyShrinks, recordsBefore } from './shrinking.js';
 
 /** A command's effect, and the round that completed it. */
 export interface CompletedCommand {
@@ -55,6 +56,8 @@ interface QueuedCommand {
    * of the commands.
    */
   runsAlone: boolean;
+  /** A full disk has refused this write. It runs once more, as a delete, in case it only shrinks values. */
+  fullDisk?: KvError;
   /**
    * The first ballot that a quorum promised to this settle. Any decision at or above it completes
    * the settle.
@@ -298,12 +301,18 @@ export class Proposer {
       if (submission.deadlineMs <= nowMs) timer.owner.onTimer();
     // A command that timed out during the prepare was reported as not applied, so it must not run.
     const live = batch.filter((waiting) => this.#waiting.has(waiting));
+    const shrinking = live.find(({ fullDisk }) => fullDisk !== undefined);
+    const before = shrinking && recordsBefore(shrinking.submission.command, draft);
     const effects = live.map(({ submission: { command }, mayApply }, at) =>
       draft.run(
         mayApply && command.kind === 'write' ? { ...command, isRetry: true } : command,
         versions[at]!,
       ),
     );
+    if (shrinking?.fullDisk !== undefined && before !== undefined && !onlyShrinks(before, draft)) {
+      this.#fail(shrinking, shrinking.fullDisk);
+      return true;
+    }
     if (draft.needsDecision) {
       const ballot = versions[batch.length - 1]!;
       const fresh = live.filter((one) => !one.mayApply && one.submission.command.kind === 'write');
@@ -397,6 +406,12 @@ export class Proposer {
       for (const waiting of batch) waiting.runsAlone = true;
       return;
     }
+    const first = batch[0]!;
+    if (code === 'KV_DISK_FULL' && !first.fullDisk && mayShrink(first.submission.command)) {
+      first.fullDisk = error;
+      first.runsAlone = true;
+      return;
+    }
     const isTransient = code === 'KV_NOT_READY' || code === 'KV_UNAVAILABLE';
     let failures = 0;
     for (const waiting of batch) {
@@ -468,7 +483,8 @@ function keepsOrigin({ submission: { command } }: QueuedCommand): boolean {
   return isAddition(command) || command.writes.some(({ originMs }) => originMs !== undefined);
 }
 
-function addsValue({ submission: { command } }: QueuedCommand): boolean {
+function addsValue({ submission: { command }, fullDisk }: QueuedCommand): boolean {
+  if (fullDisk !== undefined) return false;
   return command.kind === 'write' && command.writes.some(({ kind }) => kind !== 'delete');
 }
 
