@@ -423,8 +423,11 @@ export interface DamageCut {
   apply(): Promise<void>;
 }
 
-/** What a disk can run out of besides space, and what to do about it. */
+/** What an operation on the disk can wait for, and what to do about it. */
 export const SHORTAGES = {
+  space: 'the data disk has no room left at all: remove other files from it, or enlarge the volume',
+  quota:
+    'the quota of the data disk is used up: raise it, or remove other files that count against it',
   inodes: 'the data disk has run out of inodes: remove other files from it, or enlarge the volume',
   descriptors: 'the node has run out of file descriptors: raise `ulimit -n` or LimitNOFILE',
 };

@@ -2,8 +2,7 @@ import { closeSync, openSync } from 'node:fs';
 import { devNull } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Shortage } from '../env/storage.js';
-import { errorMessage } from '../stdx/as-error.js';
-import { fullDiskAdvice } from './full-disk.js';
+import { lackedRoom } from './full-disk.js';
 import { descriptorLimit } from './machine-limits.js';
 import { beginIo, trackIo } from './pending-io.js';
 
@@ -39,18 +38,34 @@ export function descriptorShortages(): number {
  * Runs `open` again while descriptors or inodes have run out.
  * @throws the last error of `open`
  */
-export async function withDescriptor<T>(
+export function withDescriptor<T>(
   use: keyof typeof MAX_WAIT_MS,
   open: () => Promise<T>,
+): Promise<T> {
+  return outlast(
+    (error) => isOutOfDescriptors(error) || cannotCreate(error),
+    MAX_WAIT_MS[use],
+    open,
+  );
+}
+
+/** Runs `write` again while the disk or its quota is full. It must write the same bytes to the same place. */
+export function withRoom<T>(write: () => Promise<T>): Promise<T> {
+  return outlast((error) => lackedRoom(error) !== undefined, MAX_WAIT_MS.change, write);
+}
+
+async function outlast<T>(
+  isShort: (error: unknown) => boolean,
+  maxWaitMs: number,
+  attempt: () => Promise<T>,
 ): Promise<T> {
   const wait = new ShortageWait();
   try {
     for (;;) {
       try {
-        return await trackIo(open());
+        return await trackIo(attempt());
       } catch (error) {
-        const isShort = isOutOfDescriptors(error) || cannotCreate(error);
-        if (!isShort || wait.waitedMs >= MAX_WAIT_MS[use]) throw error;
+        if (!isShort(error) || wait.waitedMs >= maxWaitMs) throw error;
         await wait.pause(error);
       }
     }
@@ -59,7 +74,7 @@ export async function withDescriptor<T>(
   }
 }
 
-/** An operation that waits for descriptors or inodes, and so explains a stall until `end`. */
+/** An operation that waits for descriptors, inodes or space, and so explains a stall until `end`. */
 export class ShortageWait {
   waitedMs = 0;
   cause: unknown;
@@ -69,8 +84,8 @@ export class ShortageWait {
     this.cause = cause;
     waits.add(this);
     if (isOutOfDescriptors(cause)) shrinkCaches();
-    // Without inodes a node rejects writes and still serves reads, so that wait alone is no stall.
-    if (!/no space left/i.test(errorMessage(cause))) this.#io ??= beginIo();
+    // On a full disk a node rejects writes and still serves reads, so that wait alone is no stall.
+    if (lackedRoom(cause) === undefined) this.#io ??= beginIo();
     const delayMs = Math.min(RETRY_MS.max, this.waitedMs + RETRY_MS.first);
     await sleep(delayMs);
     this.waitedMs += delayMs;
@@ -85,7 +100,7 @@ export class ShortageWait {
 /** Says what the longest of the waiting operations lacks. */
 export function awaitedShortage(): Shortage | undefined {
   const [wait] = waits;
-  return wait && (isOutOfDescriptors(wait.cause) ? 'descriptors' : 'inodes');
+  return wait && (lackedRoom(wait.cause) ?? 'descriptors');
 }
 
 /** @throws EMFILE or ENFILE unless the process can open this many more files */
@@ -100,7 +115,7 @@ export function requireDescriptors(count: number): void {
 
 /** Unlike a failed write, a file that was not created leaves nothing in doubt. */
 function cannotCreate(error: unknown): boolean {
-  return fullDiskAdvice(error) !== undefined && (error as NodeJS.ErrnoException).syscall === 'open';
+  return lackedRoom(error) !== undefined && (error as NodeJS.ErrnoException).syscall === 'open';
 }
 
 /**

@@ -27,7 +27,9 @@ async function fill(name: string): Promise<void> {
 
 describe('a data directory on a full disk', () => {
   it('fails to lock with its usual code, and names the cause and the reserve', async () => {
+    // It tries twice, and LevelDB deletes the file on which it has failed.
     await fill('LOCK/MANIFEST-000001');
+    await fill('LOCK/000001.dbtmp');
     const message = expect.stringMatching(FULL) as unknown;
     await expect(disk.lock()).rejects.toMatchObject({ code: 'KV_DATA_DIR_UNUSABLE', message });
   });

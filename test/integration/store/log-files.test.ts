@@ -1,11 +1,11 @@
 import { readSync } from 'node:fs';
 import {
   link,
+  mkdir,
   mkdtemp,
   open,
   rename,
   rm,
-  symlink,
   writeFile,
   type FileHandle,
 } from 'node:fs/promises';
@@ -132,15 +132,13 @@ describe('the space of a removed file', () => {
 });
 
 describe('a log folder', () => {
-  it('gives advice when the disk is full, then rejects changes to every file', async () => {
+  it('after a failed write, rejects changes to every file', async () => {
     const log = await new LevelDisk(path).openLog('log');
     await log.create('b', utf8Encode('1'));
-    // Every write to this file fails with ENOSPC.
-    await symlink('/dev/full', join(path, 'log', 'a'));
-    const message = expect.stringContaining('--disk-reserve') as unknown;
-    const full = { code: 'KV_STORE_FAILED', message };
-    await expect(log.write('a', 0, utf8Encode('1'))).rejects.toMatchObject(full);
-    await expect(log.write('b', 1, utf8Encode('2'))).rejects.toMatchObject(full);
+    await mkdir(join(path, 'log', 'a'));
+    const failed = { code: 'KV_STORE_FAILED' };
+    await expect(log.write('a', 0, utf8Encode('1'))).rejects.toMatchObject(failed);
+    await expect(log.write('b', 1, utf8Encode('2'))).rejects.toMatchObject(failed);
     expect(await log.read('b', 0, 9)).toEqual(utf8Encode('1'));
     await log.close();
   });

@@ -6,9 +6,9 @@ import { promisify } from 'node:util';
 import { KvError } from '../../../core/errors.js';
 import type { LogFile, LogFolder } from '../../../env/storage.js';
 import { StoreDamage } from '../../../env/store-damage.js';
-import { withDescriptor } from '../../../host/descriptors.js';
+import { withDescriptor, withRoom } from '../../../host/descriptors.js';
 import { makePrivateDirectory, syncDirectory } from '../../../host/directories.js';
-import { withLimitAdvice } from '../../../host/full-disk.js';
+import { lackedRoom, withLimitAdvice } from '../../../host/full-disk.js';
 import { OpenFiles, WRITES_ARE_SYNCED } from '../../../host/open-files.js';
 import { beginIo, trackIo } from '../../../host/pending-io.js';
 import { errorCode, errorMessage } from '../../../stdx/as-error.js';
@@ -23,6 +23,7 @@ const INLINE_BYTES = 64 * 1024;
 const STAT_MS = 1_000;
 
 const syncData = promisify(fdatasync);
+const writeAt = promisify(write);
 
 /** A log folder on the file system. */
 export class FileLogFolder implements LogFolder {
@@ -87,7 +88,9 @@ export class FileLogFolder implements LogFolder {
     return this.#change('create', name, async () => {
       const file = await openToChange(join(this.#path, name), 'wx');
       try {
-        await trackIo(file.writeFile(content).then(() => file.sync()));
+        for (let at = 0; at < content.length;)
+          at += await trackIo(writeSome(file.fd, content.subarray(at), at));
+        await trackIo(file.sync());
       } finally {
         await file.close();
       }
@@ -250,14 +253,24 @@ function openToChange(path: string, flags: string): Promise<FileHandle> {
   return withDescriptor('change', () => open(path, flags));
 }
 
-/** Writes at a position and returns the byte count, which may be short. */
+/** Writes at a position and returns the byte count, which may be short. On a full disk it waits for room. */
 function writeSome(descriptor: number, content: Uint8Array, position: number): Promise<number> {
   return new Promise((resolve, reject) => {
     write(descriptor, content, 0, content.length, position, (error, bytes) => {
       if (error === null) resolve(bytes);
-      else reject(error);
+      else if (lackedRoom(error) === undefined) reject(error);
+      else resolve(writeWithRoom(descriptor, content, position));
     });
   });
+}
+
+async function writeWithRoom(
+  descriptor: number,
+  content: Uint8Array,
+  position: number,
+): Promise<number> {
+  const written = await withRoom(() => writeAt(descriptor, content, 0, content.length, position));
+  return written.bytesWritten;
 }
 
 /** Reads at a position and returns the byte count, which may be short and is 0 at end of file. */

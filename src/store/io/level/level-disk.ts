@@ -16,17 +16,19 @@ import { StoreDamage } from '../../../env/store-damage.js';
 import { awaitedShortage, requireDescriptors, withDescriptor } from '../../../host/descriptors.js';
 import { makePrivateDirectory, syncDirectory, SyncUnsupported } from '../../../host/directories.js';
 import { writeViaDraft } from '../../../host/draft-file.js';
-import { fullDiskAdvice } from '../../../host/full-disk.js';
+import { fullDiskAdvice, lackedRoom } from '../../../host/full-disk.js';
 import { earlierIo, trackIo } from '../../../host/pending-io.js';
 import { lacksInodes, volumeOf } from '../../../host/volume.js';
 import { errorCode, errorMessage } from '../../../stdx/as-error.js';
 import { TaskQueue } from '../../../stdx/task-queue.js';
+import { SHARD_FOLDER } from '../../format.js';
 import { FileLogFolder } from '../files/file-log-folder.js';
 import { planCut } from './cut-damage.js';
 import { clearDamageNote } from './damage-note.js';
 import { isHeadless } from './headless.js';
 import { LevelStorage } from './level-storage.js';
 import { checkTables, repairTables } from './tables/check-tables.js';
+import { removeUnlistedTables } from './tables/unlisted-tables.js';
 
 /** The folder of a separate, empty LevelDB that serves as the lock. */
 const LOCK = 'LOCK';
@@ -39,6 +41,8 @@ const LOCK_OPTIONS: StorageOptions = {
 };
 
 const OPEN_SEGMENTS = 1022;
+/** With less free space, a start may need what an unfinished compaction has left. */
+const STARTING_BYTES = 128 * 1024 * 1024;
 
 /**
  * A data directory on the file system, used by one process at a time.
@@ -77,12 +81,23 @@ export class LevelDisk implements Disk {
       await makePrivateDirectory(folder);
       // A directory that already exists may have been copied to a system that cannot sync it.
       await syncDirectory(this.#path);
-      this.#lock = await LevelStorage.open(folder, LOCK_OPTIONS);
+      await this.#takeLock(folder);
     } catch (error) {
       throw await this.#lockError(error);
     }
     await this.replaceFile(join(LOCK, LOCK_HOLDER), HOLDER);
     this.#holder = await withDescriptor('change', () => open(join(folder, LOCK_HOLDER), 'r+'));
+  }
+
+  /** Makes room on a full disk. LevelDB locks before it writes, so a lack of room shows that nobody has the lock. */
+  async #takeLock(folder: string): Promise<void> {
+    const makeRoom = (): Promise<void> => removeUnlistedTables(join(this.#path, SHARD_FOLDER));
+    this.#lock = await LevelStorage.open(folder, LOCK_OPTIONS).catch(async (error: unknown) => {
+      if (lackedRoom(error) === undefined) throw error;
+      await makeRoom();
+      return await LevelStorage.open(folder, LOCK_OPTIONS);
+    });
+    if (((await this.freeBytes()) ?? Infinity) < STARTING_BYTES) await makeRoom();
   }
 
   async unlock(): Promise<void> {
@@ -186,7 +201,9 @@ export class LevelDisk implements Disk {
   }
 
   shortage(): Shortage | undefined {
-    return awaitedShortage() ?? (this.#lacksInodes ? 'inodes' : undefined);
+    const awaited = awaitedShortage();
+    // The system has one error for a lack of space and of inodes.
+    return this.#lacksInodes && (awaited ?? 'space') === 'space' ? 'inodes' : awaited;
   }
 
   async freeBytes(): Promise<number | undefined> {

@@ -10,6 +10,8 @@ import type {
   StorageOptions,
 } from '../../../env/storage.js';
 import { StoreDamage } from '../../../env/store-damage.js';
+import { awaitedShortage } from '../../../host/descriptors.js';
+import { lackedRoom } from '../../../host/full-disk.js';
 import { syncDirectory } from '../../../host/directories.js';
 import { findingCompactor } from '../../../host/compactor-priority.js';
 import { isIoLate, trackCompaction } from '../../../host/pending-io.js';
@@ -29,6 +31,7 @@ import { refuseDamagedWriteLog } from './tables/check-tables.js';
 import { LiveTables } from './tables/live-tables.js';
 import type { ListedTable } from './tables/manifest.js';
 import { TableCache } from './tables/table-cache.js';
+import { removeUnlistedTables } from './tables/unlisted-tables.js';
 import { WriteBuffer, type Level } from './write-buffer.js';
 
 /** LevelDB reads tables only to compact them, so it gets the smallest caches that it accepts. */
@@ -36,12 +39,14 @@ const LEVEL_CACHES = { cacheSize: 64 * 1024, maxOpenFiles: 74 };
 
 /**
  * How often to look for finished compactions. The files that they replace stay open until then. Only
- * a change of the tables starts a compaction, so the time doubles while they stay the same.
+ * a change of the tables starts a compaction, so the time doubles while none is owed.
  */
 const REFRESH_MS = { min: 500, max: 8_000 };
 /** A small reserve is used up sooner by those files, so the first look comes after a millisecond for each MiB. */
 const RESERVE_BYTES_PER_MS = 1024 * 1024;
 const SOONEST_REFRESH_MS = 20;
+/** LevelDB compacts from this many tables in level 0, and from 10 MiB in level 1, 100 in level 2, and so on. */
+const COMPACTS_FROM = { tables: 4, bytes: 1024 * 1024, growth: 10 };
 /** A reserve of fewer tables has room for only one compaction at a time. */
 const ROOMY_TABLES = 40;
 /** The shortest time between two compactions that iterations cause. */
@@ -177,15 +182,19 @@ export class LevelStorage implements Storage {
     if (earlierFlush !== undefined) await earlierFlush;
   }
 
-  /** LevelDB never forgets that it could not open a file, so it is reopened. Reads do not need it. */
+  /** LevelDB never forgets that it could not open or write a file, so it is reopened. Reads do not need it. */
   async #recover(error: unknown, rewrite: () => Promise<void>): Promise<void> {
-    if (!(await isShortage(this.#path, error))) throw error;
+    if (!isShortage(error)) throw error;
+    const lacksRoom = lackedRoom(error) !== undefined;
     try {
       await outlastShortage(this.#path, this.#closing.signal, async () => {
         this.#reopening ??= new Deferred();
         this.#reopenings += 1;
+        // Its own compactions may have filled the disk, with replaced tables and unfinished ones.
+        if (lacksRoom) await this.#refresh();
         await this.#tables.followReopen(async () => {
           await this.#level.close();
+          if (lacksRoom) await removeUnlistedTables(this.#path);
           await openLevel(this.#level, this.#options);
         });
         await rewrite();
@@ -348,9 +357,16 @@ export class LevelStorage implements Storage {
     clearTimeout(this.#timer);
     if (this.#closing.signal.aborted) return;
     this.#timer = setTimeout(() => {
-      this.#followAfter(Math.min(REFRESH_MS.max, 2 * delayMs));
+      const nextMs = this.#owesCompaction() ? this.#refreshMs : 2 * delayMs;
+      this.#followAfter(Math.min(REFRESH_MS.max, nextMs));
       void this.#followCompactions();
     }, sharedDelayMs(delayMs)).unref();
+  }
+
+  #owesCompaction(): boolean {
+    const { tables, bytes, growth } = COMPACTS_FROM;
+    if (this.#tables.current.runs.filter(({ level }) => level === 0).length >= tables) return true;
+    return this.levelBytes().some((held, level) => level > 0 && held >= bytes * growth ** level);
   }
 
   async #followCompactions(): Promise<void> {
@@ -358,6 +374,10 @@ export class LevelStorage implements Storage {
     this.#isFollowing = true;
     // Reads go on with the tables that they have, and the next flush reports a lasting failure.
     await this.#refresh().catch(() => undefined);
+    // A write of the record log may wait for the room that a failed compaction holds. Only a write
+    // to LevelDB finds that failure, and the check keeps any other error for the next one.
+    if (this.#options.reserveBytes !== undefined && awaitedShortage() !== undefined)
+      await this.#writes.check().catch(() => undefined);
     this.#isFollowing = false;
   }
 

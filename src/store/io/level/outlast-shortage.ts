@@ -1,14 +1,12 @@
 import { isOutOfDescriptors, requireDescriptors, ShortageWait } from '../../../host/descriptors.js';
-import { fullDiskAdvice } from '../../../host/full-disk.js';
-import { lacksInodes, volumeFor } from '../../../host/volume.js';
+import { lackedRoom } from '../../../host/full-disk.js';
+import { lacksInodes } from '../../../host/volume.js';
 
 /** More than LevelDB needs to open. */
 const DESCRIPTORS = 8;
-/** With this much free, "no space left" was about inodes, which may be back by now. */
-const FREE_BYTES = 1024 * 1024;
 
 /**
- * Runs `work` once descriptors and inodes are available, and again whenever it ran out of them.
+ * Runs `work` once descriptors and inodes are available, and again whenever it ran out of them or of space.
  * Returns whether it waited.
  * @throws any other error, or the shortage once `signal` has aborted
  */
@@ -28,7 +26,7 @@ export async function outlastShortage(
       } catch (error) {
         // An error of LevelDB's `open` has the reason as its cause.
         const cause = (error instanceof Error && error.cause) || error;
-        if (signal.aborted || !(await isShortage(path, cause))) throw error;
+        if (signal.aborted || !isShortage(cause)) throw error;
         await wait.pause(cause);
       }
     }
@@ -37,8 +35,7 @@ export async function outlastShortage(
   }
 }
 
-/** Whether LevelDB failed for lack of descriptors or inodes. */
-export async function isShortage(path: string, error: unknown): Promise<boolean> {
-  if (fullDiskAdvice(error) === undefined) return isOutOfDescriptors(error);
-  return ((await volumeFor(path))?.freeBytes ?? 0) >= FREE_BYTES;
+/** Whether LevelDB failed for lack of descriptors, inodes or space. */
+export function isShortage(error: unknown): boolean {
+  return lackedRoom(error) !== undefined || isOutOfDescriptors(error);
 }

@@ -70,6 +70,24 @@ export async function* checkTables(
   }
 }
 
+/**
+ * Names the tables of a closed store. Returns undefined if its MANIFEST is missing or damaged.
+ * @throws KvError KV_STORE_FAILED
+ */
+export async function listedTables(path: string): Promise<readonly string[] | undefined> {
+  const buffer = new Uint8Array(PART_BYTES);
+  const manifest = new Manifest();
+  let named = '';
+  await checkFile(join(path, 'CURRENT'), buffer, function* (bytes) {
+    named = yield* readCurrent(bytes);
+  });
+  if (named === '') return undefined;
+  const read = await checkFile(join(path, named), buffer, (bytes) => manifest.readOn(bytes));
+  return read?.isReadable === true && read.damage === undefined
+    ? [...manifest.tables.keys()].map(tableName)
+    : undefined;
+}
+
 /** @throws WriteLogDamage if opening the LevelDB would drop synced writes; KvError KV_STORE_FAILED */
 export async function refuseDamagedWriteLog(path: string): Promise<void> {
   const names = await readdir(path).catch((cause: unknown) =>
