@@ -26,16 +26,20 @@ export interface ReplicaList {
   readonly imageMs?: number | undefined;
 }
 
-/** The action that makes the replicas agree on one key. Replicas are identified by index. */
+/** Sends the winning record from `holder` to the replicas in `to`. Replicas are identified by index. */
+export interface SendTask {
+  readonly kind: 'send';
+  readonly dataKey: Uint8Array;
+  readonly digest: RecordDigest;
+  readonly holder: number;
+  readonly to: readonly number[];
+  /** The replicas' watermarks, if the record is a set and another replica's is above the holder's. */
+  readonly watermarksMs?: readonly number[];
+}
+
+/** The action that makes the replicas agree on one key. */
 export type CopyTask =
-  /** Sends the winning record from `holder` to the replicas in `to`. */
-  | {
-      readonly kind: 'send';
-      readonly dataKey: Uint8Array;
-      readonly digest: RecordDigest;
-      readonly holder: number;
-      readonly to: readonly number[];
-    }
+  | SendTask
   /**
    * Drops records that were deleted long ago and whose tombstone the other replicas have purged.
    */
@@ -81,7 +85,7 @@ export function compareCopies(
     const isLive =
       task.kind === 'send' ||
       held.some((copy, i) => copy !== undefined && copy.version.ms <= lists[i]!.watermarkMs);
-    if (merges && isLive) tasks.push(...exchangesOf(dataKey, held, hidden));
+    if (merges && isLive) tasks.push(...exchangesOf(dataKey, held, { lists, hidden }));
     else tasks.push(task);
   }
 }
@@ -106,31 +110,36 @@ export function asBackupParts(lists: readonly ReplicaList[]): readonly ReplicaLi
   return lists.map((list) => (list.watermarkMs < highestMs ? { ...list, watermarkMs: 0 } : list));
 }
 
+interface Replicas {
+  readonly lists: readonly ReplicaList[];
+  /** Marks the replicas that cannot read the key's record. They are sent nothing, and do not count as lacking it. */
+  readonly hidden: readonly boolean[];
+}
+
 /** Sends each distinct set to every replica that holds another, so that all end with the union. */
 function exchangesOf(
   dataKey: Uint8Array,
   held: readonly (RecordDigest | undefined)[],
-  hidden: readonly boolean[],
+  { lists, hidden }: Replicas,
 ): readonly CopyTask[] {
+  const watermarksMs = lists.map(({ watermarkMs }, replica) =>
+    hidden[replica]! ? 0 : watermarkMs,
+  );
   return held.flatMap((digest, holder): CopyTask[] => {
     if (digest === undefined) return [];
     const isSame = held.map((copy) => copy !== undefined && compareHeads(copy, digest) === 0);
     const to = [...held.keys()].filter((replica) => !hidden[replica]! && !isSame[replica]!);
-    return isSame.indexOf(true) === holder ? [{ kind: 'send', dataKey, digest, holder, to }] : [];
+    if (isSame.indexOf(true) !== holder) return [];
+    const isBehind = watermarksMs[holder]! < Math.max(...watermarksMs);
+    return [{ kind: 'send', dataKey, digest, holder, to, ...(isBehind && { watermarksMs }) }];
   });
 }
 
-/**
- * Returns the task for one key, or undefined if the replicas agree. `hidden` marks the replicas
- * that cannot read their record: they are sent nothing, and do not count as lacking the key.
- */
+/** Returns the task for one key, or undefined if the replicas agree. */
 function taskOf(
   dataKey: Uint8Array,
   held: readonly (RecordDigest | undefined)[],
-  {
-    lists,
-    hidden,
-  }: { readonly lists: readonly ReplicaList[]; readonly hidden: readonly boolean[] },
+  { lists, hidden }: Replicas,
 ): CopyTask | undefined {
   const holder = winnerOf(held);
   const digest = held[holder];

@@ -1,13 +1,12 @@
 import type { KvError } from '../../core/errors.js';
-import type { CopyTask } from '../../core/repair/compare-copies.js';
+import type { SendTask } from '../../core/repair/compare-copies.js';
 import type { CutOffMap } from '../../core/repair/cut-off-map.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { SentCopy } from '../../core/repair/repair-messages.js';
 import { slotOf } from '../../core/ring/token.js';
 import { tokenOfData } from '../../core/version/data-key.js';
 import { isTombstoneRecord } from '../../core/version/record-codec.js';
-
-type SendTask = Extract<CopyTask, { kind: 'send' }>;
+import type { Stamp } from '../../core/version/version.js';
 
 /**
  * Tracks the partners that refuse records because their disk is full, and what they miss.
@@ -41,14 +40,15 @@ export class FullPartners {
     return !(digest.tombstone ? this.#refusingAll : this.#refusals).has(replica);
   }
 
-  /** Notes the records that a full partner may have missed. Call it after the tasks are done. */
-  noteMissed(tasks: readonly CopyTask[]): void {
-    for (const task of tasks) {
-      if (task.kind !== 'send' || task.to.every((to) => this.takes(to, task))) continue;
-      const piece = Math.floor(slotOf(tokenOfData(task.dataKey)) / REPAIR_LIMITS.heldSlots);
-      const oldestMs = Math.min(task.digest.version.ms, this.#missedMs.get(piece) ?? Infinity);
-      this.#missedMs.set(piece, oldestMs);
-    }
+  /** Whether a partner may have missed a task's record. Ask after the task is done. */
+  misses(task: SendTask): boolean {
+    return !task.to.every((replica) => this.takes(replica, task));
+  }
+
+  /** Notes that a partner lacks a write of this key. */
+  hold(dataKey: Uint8Array, { ms }: Stamp): void {
+    const piece = Math.floor(slotOf(tokenOfData(dataKey)) / REPAIR_LIMITS.heldSlots);
+    this.#missedMs.set(piece, Math.min(ms, this.#missedMs.get(piece) ?? Infinity));
   }
 
   /** Keeps the cut-offs below every missed record, or a missed value would count as deleted. */

@@ -14,19 +14,15 @@ import { NO_CUT_OFFS, type CutOffs } from '../../core/repair/cut-offs.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type {
   CutOffRaise,
-  DroppedCopy,
   ListedReply,
   RepairRequestBody,
   RepairReply,
-  SentCopy,
 } from '../../core/repair/repair-messages.js';
-import { sentBytes } from '../../core/repair/repair-size.js';
-import { RECORD_OVERHEAD } from '../../core/version/record-codec.js';
 import type { Random } from '../../env/random.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { compareBytes, equalBytes, toHex } from '../../stdx/bytes.js';
 import type { StateHandover } from '../serial/state-handover.js';
-import { forwardCopies } from './forward-copies.js';
+import { CopyTasks } from './copy-tasks.js';
 import { FullPartners } from './full-partners.js';
 import { RangeDiff } from './range-diff.js';
 import { NOTHING_DONE, sumOf, type RangeRepairResult } from './range-result.js';
@@ -134,7 +130,7 @@ export class RangeRepair {
   readonly #unreadable = new UnreadableCopies();
   /** The highest cut-offs of any partner, per slot. What they cover counts as purged on all. */
   #purged = new CutOffMap();
-  readonly #records: RecordFetch;
+  readonly #tasks: CopyTasks;
   /** Errors from any slot. The first also aborts the other slots in progress. */
   readonly #failures: unknown[] = [];
   readonly #full = new FullPartners();
@@ -145,7 +141,16 @@ export class RangeRepair {
     this.#plan = plan;
     this.#parts = parts;
     const checkpoint = this.#checkpoint.bind(this);
-    this.#records = new RecordFetch({ pace: parts.pace, checkpoint });
+    const { partners, merges, isMoving } = plan;
+    this.#tasks = new CopyTasks({
+      partners,
+      merges,
+      isMoving,
+      records: new RecordFetch({ pace: parts.pace, checkpoint }),
+      full: this.#full,
+      fetchBytes: parts.fetchBytes,
+      add: this.#add.bind(this),
+    });
   }
 
   /** @throws KvError if a partner is unreachable, disagrees on ownership, or fails a request */
@@ -353,7 +358,7 @@ export class RangeRepair {
       return this.#compare(slot, replicas);
     });
     try {
-      await this.#carryOut(tasks);
+      await this.#tasks.carryOut(tasks);
     } catch (error) {
       if (error instanceof KvError && error.code === 'KV_CORRUPT') return slots;
       throw error;
@@ -417,7 +422,7 @@ export class RangeRepair {
     for (let left: number = REPAIR_LIMITS.relistings; ; left--) {
       const { replicas, until } = await this.#list(difference, page);
       try {
-        await this.#carryOut(this.#compare(difference.slot, replicas));
+        await this.#tasks.carryOut(this.#compare(difference.slot, replicas));
       } catch (error) {
         // A corrupt value shows only when it is read. The next listing reports it as unreadable.
         if (error instanceof KvError && error.code === 'KV_CORRUPT' && left > 0) continue;
@@ -450,71 +455,6 @@ export class RangeRepair {
       imageMs,
     }));
     return { replicas, until };
-  }
-
-  async #carryOut(tasks: readonly CopyTask[]): Promise<void> {
-    const drops = this.#plan.partners.map((_, replica) => dropsOf(tasks, replica));
-    await this.#forEachPartner(async (partner, replica) => {
-      if (drops[replica]!.length === 0) return;
-      await callPartner(partner, { kind: 'apply', copies: [], drops: drops[replica]! }, 'applied');
-      this.#add({ dropped: drops[replica]!.length });
-    });
-    for (const [holder, partner] of this.#plan.partners.entries()) {
-      const sends = tasks.flatMap((task) =>
-        task.kind === 'send' &&
-        task.holder === holder &&
-        task.to.some((to) => this.#full.takes(to, task))
-          ? [task]
-          : [],
-      );
-      for (let left = sends; left.length > 0;) left = left.slice(await this.#send(partner, left));
-    }
-    this.#full.noteMissed(tasks);
-  }
-
-  /**
-   * Transfers one batch of records to the partners that lack them. Returns the number of tasks
-   * handled.
-   */
-  async #send(
-    holder: RepairPartner,
-    tasks: readonly Extract<CopyTask, { kind: 'send' }>[],
-  ): Promise<number> {
-    const some = firstBatchOf(tasks, this.#parts.fetchBytes?.());
-    const dataKeys = some.map(({ dataKey }) => dataKey);
-    const records = await this.#records.next(holder, dataKeys);
-    const { partners } = this.#plan;
-    const copiesAt = partners.map((_, replica) =>
-      records.flatMap((record, i): SentCopy[] =>
-        record !== undefined && some[i]!.to.includes(replica) && this.#full.takes(replica, some[i]!)
-          ? [{ dataKey: dataKeys[i]!, record }]
-          : [],
-      ),
-    );
-    const forwarded = forwardCopies(partners, copiesAt);
-    await this.#forEachPartner(async (partner, replica) => {
-      const copies = copiesAt[replica]!;
-      if (forwarded.has(replica) && (await forwarded.get(replica)) === true)
-        this.#add({ sent: copies.length, sentBytes: sentBytes(copies) });
-      else await this.#deliver(partner, replica, copies);
-    });
-    return records.length;
-  }
-
-  async #deliver(
-    partner: RepairPartner,
-    replica: number,
-    copies: readonly SentCopy[],
-  ): Promise<void> {
-    if (copies.length === 0) return;
-    try {
-      await callPartner(partner, { kind: 'apply', copies, drops: [] }, 'applied');
-      this.#add({ sent: copies.length, sentBytes: sentBytes(copies) });
-    } catch (error) {
-      const isFull = error instanceof KvError && error.code === 'KV_DISK_FULL';
-      if (!isFull || this.#plan.isMoving === true) throw error;
-      await this.#deliver(partner, replica, this.#full.refused(replica, copies, error));
-    }
   }
 
   /** A checkpoint that also reports progress, because a large slot takes many requests. */
@@ -553,27 +493,6 @@ interface ListedPage {
 /** Whether a listing reaches the end of its slot, and could read every record. */
 function isPlain(list: ListedReply | undefined): list is ListedReply {
   return list?.unreadable.length === 0 && list.until === undefined;
-}
-
-/** Returns the leading records that fit in one reply, so that the holder reads none in vain. */
-function firstBatchOf<T extends ListedCopy>(copies: readonly T[], max = Infinity): readonly T[] {
-  const some = copies.slice(0, REPAIR_LIMITS.fetchKeys);
-  let bytes = 0;
-  const end = some.findIndex(({ digest }) => {
-    bytes += digest.sizeBytes + RECORD_OVERHEAD.expiring;
-    return bytes > Math.min(max, REPAIR_LIMITS.batchBytes);
-  });
-  return end < 0 ? some : some.slice(0, Math.max(1, end));
-}
-
-function dropsOf(tasks: readonly CopyTask[], replica: number): readonly DroppedCopy[] {
-  return tasks.flatMap((task) =>
-    task.kind === 'drop'
-      ? task.from.flatMap((one) =>
-          one.replica === replica ? [{ dataKey: task.dataKey, digest: one.digest }] : [],
-        )
-      : [],
-  );
 }
 
 /** Returns the key up to which every listing is complete; undefined if all have reached the end. */

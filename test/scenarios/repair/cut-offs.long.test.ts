@@ -177,6 +177,20 @@ describe.each(MODES)('in %s mode, an old image revives no purged key', (mode) =>
   });
 });
 
+it('an old image adds no purged sibling to a key that was written again', async () => {
+  await boot(3, 'siblings');
+  const n3 = imageOf('n3');
+  await endAndPurge();
+  // Another owner's dots do not cover the purged ones.
+  for (const [at, key] of ENDED.entries())
+    await cluster.execute(NAMES[at % 3]!, { kind: 'put', key, value: 'again', ...IN_NAMESPACE });
+  await rollBack({ n3 });
+  for (const key of ENDED) {
+    const { values } = await cluster.run(client.get(key, { level: 'all', ...IN_NAMESPACE }));
+    expect(values.map(({ value }) => utf8Decode(value))).toEqual(['again']);
+  }
+});
+
 describe('the cut-offs of an image', () => {
   it('outlast an interrupted start', async () => {
     await boot(3);
