@@ -73,7 +73,7 @@ function isBackgroundJob() {
 /** The flags that users of etcdctl and kubectl type before the command. */
 const LEADING_SWITCH = /^(?:-q|--(?:json|quiet|no-color|no-header))$/;
 const LEADING_OPTION =
-  /^(?:-[ceno]|--(?:endpoints?|context|user|password-file|ca|cert|cert-key|(?:dial-)?timeout|namespace|consistency|output|color))(=|$)/;
+  /^(?:-[ceno]|--(?:endpoint|context|user|password-file|ca|cert|cert-key|(?:dial-)?timeout|namespace|consistency|output|color))(=|$)/;
 
 /** Moves such flags behind the command and its arguments, where oclif expects them. */
 exports.withFlagsLast = function withFlagsLast(args) {

@@ -129,14 +129,13 @@ const WORKS: Readonly<Record<string, Work>> = {
     const order = { dir: join(root, 'links'), to: join(root, 'copies'), namespaces: [] };
     const create = { action: 'create', order: { bytesPerSecond: 1e9, ...order } } as const;
     const isOver = async (): Promise<boolean> => {
-      const job = (await admin.askAny(async (node, ms) => node.backup?.({ action: 'status' }, ms)))
-        ?.job;
+      const { job } = await admin.askAny((node, ms) => node.backup({ action: 'status' }, ms));
       if (job?.error !== undefined) throw new Error(`the backup failed: ${job.error.message}`);
       return job?.state !== 'running';
     };
     await measure('backup', () =>
       rateOf(bytesIn(cluster.directoryOf('n1')), async () => {
-        await admin.askAny(async (node, ms) => node.backup?.(create, ms));
+        await admin.askAny(async (node, ms) => node.backup(create, ms));
         await until(isOver);
       }),
     );
@@ -267,7 +266,7 @@ async function measureAll(count: number, names: readonly string[]): Promise<read
   for (const name of names)
     for (const { favour, load } of [{ favour: '', load: 'none' }, ...cells]) {
       const values = { favour: favour || 'balanced' };
-      await site.admin.askAny(async (node, ms) => node.settings?.({ values, dryRun: false }, ms));
+      await site.admin.askAny(async (node, ms) => node.settings({ values, dryRun: false }, ms));
       const perSecond = rates[load] ?? 0;
       for (const [job, found] of await measureCell(site, defined(WORKS[name]), perSecond)) {
         const rate = found.rates.toSorted((a, b) => a - b)[found.rates.length >> 1]!;

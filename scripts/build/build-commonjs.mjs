@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
-import { posix, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { writeLicences } from './bundle-licences.mjs';
@@ -19,11 +19,7 @@ import { publishTypes } from './publish-types.mjs';
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const dist = resolve(root, process.argv[2] ?? 'dist');
 const outfile = resolve(dist, 'commonjs/library.cjs');
-const { exports } = JSON.parse(readFileSync(resolve(root, 'package.json'), 'utf8'));
-/** The entry points of the package, such as `core/errors`. */
-const entries = Object.values(exports).flatMap(
-  (entry) => /^\.\/dist\/(.+)\.js$/.exec(entry.default)?.[1] ?? [],
-);
+const entry = 'client/package-entry';
 
 const TIMERS = 'setTimeout, clearTimeout, setInterval, clearInterval, setImmediate';
 /** Under Jest, jsdom hides or replaces these. */
@@ -78,7 +74,7 @@ const builtins = {
         : undefined,
     );
     onLoad({ filter: /.*/, namespace: 'builtin' }, ({ path }) => ({
-      contents: `const load = () => loadBuiltin('${path}');
+      contents: `const load = () => process.getBuiltinModule('${path}');
         module.exports = ${FOR_QUICK_START[path] ?? 'load()'};`,
     }));
   },
@@ -86,18 +82,11 @@ const builtins = {
 
 const { metafile } = await build({
   absWorkingDir: root,
-  stdin: {
-    contents: entries.map((entry) => `export * as '${entry}' from './src/${entry}.ts';`).join('\n'),
-    resolveDir: root,
-  },
+  entryPoints: [`src/${entry}.ts`],
   outfile,
   bundle: true,
   inject: ['real-globals'],
   plugins: [realGlobals, clientOnly, builtins],
-  // Node.js 22.2 lacks the first, and earlier releases of kv ran there.
-  banner: {
-    js: `var loadBuiltin = process.getBuiltinModule ?? Reflect.get(module, 'require').bind(module);`,
-  },
   format: 'cjs',
   platform: 'node',
   target: 'node20.19',
@@ -112,17 +101,14 @@ const { metafile } = await build({
 // `lineLimit` continues strings with a backslash. Rollup indents such lines, which changes the strings.
 writeFileSync(outfile, readFileSync(outfile, 'utf8').replace(/(?<!\\)((?:\\\\)*)\\\n/g, '$1'));
 writeLicences(outfile, metafile);
-publishTypes(resolve(dist, 'commonjs'), entries);
+publishTypes(resolve(dist, 'commonjs'), entry);
 writeFileSync(resolve(dist, 'commonjs/package.json'), '{ "type": "commonjs" }\n');
 
-for (const entry of entries) {
-  const up = posix.relative(posix.dirname(entry), '.');
-  // A plain object, because Jest's spies cannot replace the getters of a bundle's exports.
-  writeFileSync(
-    resolve(dist, `commonjs/${entry}.js`),
-    `module.exports = { ...require('${up}/library.cjs')['${entry}'] };\n` +
-      "Object.defineProperty(module.exports, '__esModule', { value: true });\n",
-  );
-  // Both kinds of module share the declarations, so that a client of one has the type of the other.
-  writeFileSync(resolve(dist, `${entry}.d.ts`), `export * from '${up}/commonjs/${entry}.js';\n`);
-}
+// A plain object, because Jest's spies cannot replace the getters of a bundle's exports.
+writeFileSync(
+  resolve(dist, `commonjs/${entry}.js`),
+  "module.exports = { ...require('../library.cjs') };\n" +
+    "Object.defineProperty(module.exports, '__esModule', { value: true });\n",
+);
+// Both kinds of module share the declarations, so that a client of one has the type of the other.
+writeFileSync(resolve(dist, `${entry}.d.ts`), `export * from '../commonjs/${entry}.js';\n`);

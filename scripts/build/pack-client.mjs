@@ -8,14 +8,15 @@ import { fileURLToPath } from 'node:url';
 /**
  * Packs the library of the current build as `kv-client-VERSION.tgz`: `pack-client.mjs [FOLDER]`.
  *
- * The package is the library's CommonJS bundle, with the same entry points as kv. Its ES modules only
- * export that bundle's values again, so a program has one copy of each class.
+ * The package is the library's CommonJS bundle, with the same exports as kv. Its ES module only
+ * exports that bundle's values again, so a program has one copy of each class.
  */
 const destination = resolve(process.argv[2] ?? '.');
 
 process.chdir(fileURLToPath(new URL('../..', import.meta.url)));
 
 const BUILT = 'dist/commonjs';
+const ENTRY = 'client/package-entry';
 const kv = JSON.parse(readFileSync('package.json', 'utf8'));
 const work = mkdtempSync(join(tmpdir(), 'kv-client-'));
 const declarations = new Set();
@@ -25,7 +26,8 @@ try {
   write('LICENSE', read('LICENSE'));
   write('THIRD_PARTY_NOTICES.md', notices());
   write('README.md', read('scripts/build/client-readme.md').replaceAll('VERSION', kv.version));
-  write('package.json', `${JSON.stringify(manifest(writeEntries()), undefined, 2)}\n`);
+  writeEntry();
+  write('package.json', `${JSON.stringify(manifest(), undefined, 2)}\n`);
   run(process.execPath, 'scripts/build/write-sbom.mjs', join(work, 'sbom.cdx.json'), 'kv-client');
   mkdirSync(destination, { recursive: true });
   run('npm', 'pack', work, '--loglevel=warn', '--pack-destination', destination);
@@ -33,24 +35,18 @@ try {
   rmSync(work, { recursive: true, force: true });
 }
 
-/** Writes each entry point in both forms, and returns their paths, such as `core/errors`, by name. */
-function writeEntries() {
-  const entries = Object.entries(kv.exports)
-    .filter(([, files]) => typeof files === 'object')
-    .map(([name, files]) => [name, files.default.slice('./dist/'.length, -'.js'.length)]);
-  for (const [, entry] of entries) {
-    const file = `./${posix.basename(entry)}.js`;
-    const names = Object.keys(createRequire(import.meta.url)(resolve(BUILT, `${entry}.js`)));
-    write(`dist/${entry}.js`, read(`${BUILT}/${entry}.js`));
-    // Some loaders give all exports as the default, and others look for a `default` among them.
-    write(
-      `dist/${entry}.mjs`,
-      `import * as all from '${file}';\nexport const { ${names.join(', ')} } = all.default ?? all;\n`,
-    );
-    write(`dist/${entry}.d.mts`, `export * from '${file}';\n`);
-    copyDeclarations(`${entry}.d.ts`);
-  }
-  return entries;
+/** Writes the entry point in both forms. */
+function writeEntry() {
+  const file = `./${posix.basename(ENTRY)}.js`;
+  const names = Object.keys(createRequire(import.meta.url)(resolve(BUILT, `${ENTRY}.js`)));
+  write(`dist/${ENTRY}.js`, read(`${BUILT}/${ENTRY}.js`));
+  // Some loaders give all exports as the default, and others look for a `default` among them.
+  write(
+    `dist/${ENTRY}.mjs`,
+    `import * as all from '${file}';\nexport const { ${names.join(', ')} } = all.default ?? all;\n`,
+  );
+  write(`dist/${ENTRY}.d.mts`, `export * from '${file}';\n`);
+  copyDeclarations(`${ENTRY}.d.ts`);
 }
 
 /** Copies a file of declarations, and all that it imports. */
@@ -68,15 +64,12 @@ function copyDeclarations(path) {
   }
 }
 
-function manifest(entries) {
-  const filesOf = (entry) => ({
-    import: { types: `./dist/${entry}.d.mts`, default: `./dist/${entry}.mjs` },
-    types: `./dist/${entry}.d.ts`,
-    default: `./dist/${entry}.js`,
-  });
-  const exports = Object.fromEntries(entries.map(([name, entry]) => [name, filesOf(entry)]));
-  const { '.': main, ...others } = exports;
-  const oldTypes = Object.entries(others).map(([name, { types }]) => [name.slice(2), [types]]);
+function manifest() {
+  const main = {
+    import: { types: `./dist/${ENTRY}.d.mts`, default: `./dist/${ENTRY}.mjs` },
+    types: `./dist/${ENTRY}.d.ts`,
+    default: `./dist/${ENTRY}.js`,
+  };
   return {
     name: 'kv-client',
     version: kv.version,
@@ -86,9 +79,8 @@ function manifest(entries) {
     type: 'commonjs',
     main: main.default,
     types: main.types,
-    typesVersions: { '*': Object.fromEntries(oldTypes) },
-    exports: { ...exports, './package.json': './package.json' },
-    // kv's dependencies need more. The bundle needs `process.getBuiltinModule` once it is bundled again.
+    exports: { '.': main, './package.json': './package.json' },
+    // kv's dependencies need more. The bundle needs `process.getBuiltinModule`.
     engines: { node: '^20.19.0 || >=22.3.0' },
   };
 }

@@ -8,44 +8,36 @@ const ts = createRequire(import.meta.url)('typescript');
 /**
  * Prepares the compiler's declarations for programs.
  *
- * Each entry point comes to export every type that its signatures mention, however deeply. A program
+ * The entry point comes to export every type that its signatures mention, however deeply. A program
  * that is compiled with `declaration` must be able to name the type of whatever it gets.
  */
 const MARK = '// The other types that these signatures mention.\n';
 
 /**
  * @param folder holds the declarations, some of which an earlier build has already prepared
- * @param entries the entry points, such as `core/errors`
+ * @param entry the entry point's path in it, without an extension
  */
-export function publishTypes(folder, entries) {
+export function publishTypes(folder, entry) {
   const root = `${folder.replaceAll('\\', '/')}/`;
-  const paths = entries.map((entry) => `${root}${entry}.d.ts`);
-  for (const path of paths)
-    writeFileSync(path, withoutRouterTypes(readFileSync(path, 'utf8').split(MARK)[0]));
-  const program = ts.createProgram(paths, {
+  const path = `${root}${entry}.d.ts`;
+  writeFileSync(path, readFileSync(path, 'utf8').split(MARK)[0]);
+  const program = ts.createProgram([path], {
     module: ts.ModuleKind.Preserve,
     noLib: true,
     types: [],
   });
   const files = program.getSourceFiles().filter(({ fileName }) => fileName.startsWith(root));
   const texts = new Map(files.map(({ fileName, text }) => [fileName, text]));
-  for (const path of paths) {
-    const { exported, mentioned } = typesOf(program, path, (file) => texts.has(file));
-    const names = new Set(exported);
-    let lines = '';
-    for (const { name, file } of mentioned) {
-      const declaration = new RegExp(`^(?=(?:interface|type|declare class) ${name}\\b)`, 'gm');
-      texts.set(file, texts.get(file).replace(declaration, 'export '));
-      if (file !== path) lines += exportOf({ name, file }, path, names);
-    }
-    texts.set(path, texts.get(path) + MARK + lines);
+  const { exported, mentioned } = typesOf(program, path, (file) => texts.has(file));
+  const names = new Set(exported);
+  let lines = '';
+  for (const { name, file } of mentioned) {
+    const declaration = new RegExp(`^(?=(?:interface|type|declare class) ${name}\\b)`, 'gm');
+    texts.set(file, texts.get(file).replace(declaration, 'export '));
+    if (file !== path) lines += exportOf({ name, file }, path, names);
   }
-  for (const [path, text] of texts) writeFileSync(path, portable(text));
-}
-
-/** Only a router calls `grpcCallerOf`. The types of its result need other packages and TypeScript 5.7. */
-function withoutRouterTypes(text) {
-  return text.replace(/^import .*\bAdminCaller\b.*\n/m, '').replace('): AdminCaller;', '): any;');
+  texts.set(path, texts.get(path) + MARK + lines);
+  for (const [file, text] of texts) writeFileSync(file, portable(text));
 }
 
 /** Returns the names that a module exports, and the project's other types that they lead to. */

@@ -29,7 +29,7 @@ export function chooseEndpoints(
 export function respondingAddress(client: KvClient): Promise<string> {
   return client.askAny(async (node, ms) => {
     await node.describe(ms);
-    // The library's public type shows only the connection's calls.
+    // `askAny` shows only the connection's calls.
     return formatAddress((node as ClientConnection).endpoint);
   });
 }

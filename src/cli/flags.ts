@@ -63,7 +63,6 @@ export const durationFlag = Flags.custom<number>({
 export const CONNECTION_FLAGS = {
   endpoint: Flags.string({
     char: 'e',
-    aliases: ['endpoints'],
     helpGroup: 'CONNECTION',
     helpValue: 'HOST:PORT,..',
     summary:

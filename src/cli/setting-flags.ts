@@ -10,15 +10,12 @@ export function settingFlags(schema: SettingsSchema, helpGroup: string): Interfa
     const shown = fallback === undefined ? '' : ` [default: ${fallback}]`;
     // `gather` reads the variable, so that precedence is decided in one place.
     const summary = `${help}${shown} [env: ${variableOf(name, schema.prefix)}]`;
-    // `kv bench` spells its flag this way.
-    const aliases = name === 'warm-up' ? { aliases: ['warmup'] } : {};
     flags[name] =
       value === 'boolean'
         ? Flags.boolean({ summary, helpGroup })
         : Flags.string({
             summary,
             helpGroup,
-            ...aliases,
             ...(helpValue === undefined ? {} : { helpValue }),
           });
   }

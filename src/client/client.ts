@@ -285,6 +285,7 @@ export class KvClient {
     await this.#dispatcher.context.rack?.start();
   }
 
+  /** @internal */
   async describe(): Promise<DescribeView> {
     const view = await this.#queryOwnCluster((node, ms) => node.describe(ms));
     this.#nodes.learn(
@@ -299,6 +300,7 @@ export class KvClient {
   /**
    * Returns the cluster of each endpoint that replies within a second. Cluster names are not
    * unique.
+   * @internal
    */
   async clusters(): Promise<readonly EndpointCluster[]> {
     return await this.#pin.clusters();
@@ -307,12 +309,14 @@ export class KvClient {
   /**
    * Polls the endpoints, and returns those that do not belong to another cluster, best first.
    * @throws KvError KV_CLUSTER_MISMATCH if no cluster has a majority
+   * @internal
    */
   async usableEndpoints(): Promise<readonly Endpoint[]> {
     await this.#pin.choose(LIMITS.clientTotalMs, { freshMs: 0 });
     return this.#pin.endpoints.filter((endpoint) => !this.#pin.isForeign(endpoint));
   }
 
+  /** @internal */
   async status(query: StatusQuery = {}): Promise<StatusView> {
     const { complete = true, about } = query;
     const view = await this.#queryOwnCluster((node, ms) => node.status(ms, { complete, about }));
@@ -320,35 +324,41 @@ export class KvClient {
     return view;
   }
 
+  /** @internal */
   async ring(options: { readonly all: boolean }): Promise<RingView> {
     return await this.askAny((node, ms) => node.ring(options, ms));
   }
 
+  /** @internal */
   async owners(key: BytesLike, options: OwnersQuery): Promise<OwnersView> {
     const bytes = bytesOf('key', key);
     return await this.askAny((node, ms) => node.owners(bytes, options, ms));
   }
 
+  /** @internal */
   async gossip(): Promise<GossipView> {
     return await this.askAny((node, ms) => node.gossip(ms));
   }
 
-  /** Plans, starts, lists or cancels the repairs that one node coordinates. */
+  /** Plans, starts, lists or cancels the repairs that one node coordinates. @internal */
   async repair(node: Endpoint | NodeEndpoint, call: RepairInput): Promise<RepairResult> {
     const checked = repairCall(call);
     return await this.askNode(node, (one, ms) => one.repair(checked, ms));
   }
 
+  /** @internal */
   async node(name: string): Promise<NodeDetailView> {
     return await this.askAny((node, ms) => node.node(name, ms));
   }
 
+  /** @internal */
   async namespaces(): Promise<NamespacesView> {
     // An idle mirror makes no other call, and must know the members before its endpoint leaves.
     if (this.#options.routing === 'token') this.#dispatcher.ring.keepFresh();
     return await this.askAny((node, ms) => node.namespaces(ms));
   }
 
+  /** @internal */
   async events(options: { readonly limit: number }): Promise<readonly EventView[]> {
     return await this.askAny((node, ms) => node.events(options, ms));
   }
@@ -357,6 +367,7 @@ export class KvClient {
    * Sends an admin request to a specific node, with no failover. If the node is identified by name
    * or advertised address, any reachable node can forward the request, so the client needs no
    * direct route to it.
+   * @internal
    */
   async askNode<T>(
     node: Endpoint | NodeEndpoint,
@@ -365,12 +376,12 @@ export class KvClient {
     return await this.#calls.run(() => this.#nodes.call(node, call, this.#timeoutMs));
   }
 
-  /** Tries each node in turn until one replies. @throws KvError */
+  /** Tries each node in turn until one replies. @throws KvError @internal */
   async askAny<T>(query: (node: AdminCalls, timeoutMs: number) => Promise<T>): Promise<T> {
     return await this.#calls.run(() => this.#nodes.callAny(query, this.#timeoutMs));
   }
 
-  /** Runs an action on the hints that one node stores. */
+  /** Runs an action on the hints that one node stores. @internal */
   async hints(
     node: Endpoint | NodeEndpoint,
     action: HintsAction,
@@ -381,6 +392,7 @@ export class KvClient {
 
   /**
    * Streams live ticks from one node until `signal` aborts. Throws if the node becomes unreachable.
+   * @internal
    */
   watch(
     endpoint: Endpoint | NodeEndpoint,

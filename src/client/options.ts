@@ -37,7 +37,7 @@ export interface ClientOptions {
   readonly random: Random;
   /** Total timeout per operation, including retries, in ms. */
   readonly timeoutMs?: number | undefined;
-  /** `token` caches the ring; `any` suits a program that runs a single operation. */
+  /** `token` caches the ring; `any` suits a program that runs a single operation. @internal */
   readonly routing?: Routing | undefined;
   /**
    * The preferred data centre, and the only one used at `local-` levels. Defaults to the only one
@@ -56,6 +56,7 @@ export interface ClientOptions {
   /**
    * Which cluster to use if the endpoints belong to several. `majority`, the default, fails without
    * one. `majority-or-first` then uses the first endpoint. `first` does not poll the endpoints.
+   * @internal
    */
   readonly clusterChoice?: 'majority' | 'majority-or-first' | 'first' | undefined;
   /**

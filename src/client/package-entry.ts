@@ -1,6 +1,6 @@
 /**
- * The public API of `import ... from 'kv'`. The other entry points in `package.json` remain for
- * compatibility. The build also exports every type that these mention: see `scripts/build/publish-types.mjs`.
+ * The public API of `import ... from 'kv'`. The build also exports every type that these
+ * mention: see `scripts/build/publish-types.mjs`.
  */
 export { KvClient } from './client.js';
 export type { ClientOptions, ReadOptions, ReadResult } from './client.js';
@@ -33,7 +33,7 @@ export type { TransactionScope } from './transaction.js';
 export type { Endpoint, OperationMessage } from './transport.js';
 export { compareVersions, formatVersion, parseVersion } from './versions.js';
 export type { Version } from '../core/version/version.js';
-export { ERRORS, KvError, isErrorCode } from '../core/errors.js';
+export { KvError } from '../core/errors.js';
 export type {
   ErrorCode,
   FailedCondition,

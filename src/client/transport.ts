@@ -4,32 +4,13 @@ import type { ChangesRequest, ChangesResult } from '../core/feed/feed-messages.j
 import type { ClientRequest, ClientResult } from '../core/operations.js';
 import type { ScanRequest, ScanResult } from '../core/scan/scan-messages.js';
 import type { LoginCalls } from '../core/security/login-calls.js';
+import type { DescribeQuery, DescribeView } from '../core/views/describe-views.js';
 
 /** The address of a node's client listener. */
 export interface Endpoint {
   readonly host: string;
   readonly port: number;
 }
-
-/**
- * The admin calls that are newer than 0.5.0. Add each new call here, because a program's own
- * connection may lack it, or use its name for something else.
- */
-type LaterCall = 'latency' | 'profile' | 'settings' | 'slow';
-
-/** kv's own connections have every call. The build strips this member from the published types. */
-interface OwnCalls {
-  /** @internal */
-  readonly latency: unknown;
-}
-
-/**
- * The admin calls of a connection. With `any`, a program can both omit a later call and pass it on
- * unchecked. The second mapped type gives the parameters of its own function their types.
- */
-type ConnectionCalls = Omit<AdminCalls, LaterCall> & { [Name in LaterCall]?: any } & {
-  [Name in LaterCall]?: AdminCalls[Name] | {} | null | undefined;
-} & OwnCalls;
 
 /**
  * A connection to one node, with a long-lived session stream that batches the operations of each
@@ -42,10 +23,9 @@ type ConnectionCalls = Omit<AdminCalls, LaterCall> & { [Name in LaterCall]?: any
  * - KV_READ_TIMEOUT: the same for a read.
  * - QueueFull: too much is already queued for the node.
  */
-export type ClientConnection = ConnectionCalls & DataCalls;
-
-interface DataCalls {
+export interface ClientConnection {
   readonly endpoint: Endpoint;
+  describe(timeoutMs: number, query?: DescribeQuery): Promise<DescribeView>;
   state(): 'idle' | 'connecting' | 'ready' | 'broken';
   /** Dials if necessary. Otherwise the first operation dials. */
   connect?(): void;
@@ -76,11 +56,12 @@ interface DataCalls {
    * Returns admin calls that this node forwards to another node, identified by name or id. A
    * NotForwarded error means that the target was not contacted. Absent if the transport cannot
    * forward.
+   * @internal
    */
-  through?(node: string): ConnectionCalls;
+  through?(node: string): AdminCalls;
   /** Makes nodes of other clusters refuse the calls, with KV_UNREACHABLE. @internal */
   expectCluster?(clusterId: () => string | undefined): void;
-  /** For a router. Absent if the transport has no logins. */
+  /** For a router. Absent if the transport has no logins. @internal */
   readonly logins?: LoginCalls;
   /** Fetches one page of a scan. Absent if the transport cannot scan. */
   scan?(request: ScanRequest, timeoutMs: number): Promise<ScanResult>;
@@ -88,6 +69,9 @@ interface DataCalls {
   changes?(request: ChangesRequest, timeoutMs: number): Promise<ChangesResult>;
   close(): void;
 }
+
+/** Only kv's own tools make admin calls, so the published types omit them. @internal */
+export interface ClientConnection extends AdminCalls {}
 
 /** Whether a node refused for lack of processor time. No other overload names a wait. */
 export function showsStarvation({ code, retryAfterMs }: KvError): boolean {
@@ -127,31 +111,8 @@ export interface ClientTransport {
   connect(endpoint: Endpoint, admits?: AdmitsCluster, closed?: AbortSignal): ClientConnection;
   /** Reports a warning of a client that has no `onWarning`. */
   warn?(warning: KvError): void;
-  /**
-   * A `tracer` that is an `OperationTracer` publishes the operations of the transport's clients. It is
-   * not declared by name, so that a program's transport can have a private field of that name.
-   */
-  readonly [name: string]: any;
-}
-
-/** Returns the transport's tracer if someone listens. A program's own `tracer` may be anything. */
-export function activeTracer(transport: ClientTransport): OperationTracer | undefined {
-  const tracer = transport['tracer'] as Partial<OperationTracer> | null | undefined;
-  if (typeof tracer?.isActive !== 'function' || typeof tracer.trace !== 'function')
-    return undefined;
-  return tracer.isActive() ? (tracer as OperationTracer) : undefined;
-}
-
-/** Runs an operation once and returns its result, whatever the tracer does with `run`. */
-export async function traced<T>(
-  tracer: OperationTracer,
-  message: OperationMessage,
-  { run, shown }: { readonly run: () => Promise<T>; readonly shown?: (result: T) => unknown },
-): Promise<T> {
-  let running: Promise<T> | undefined;
-  const once = (): Promise<T> => (running ??= run());
-  await tracer.trace(message, () => once().then(shown));
-  return await once();
+  /** Publishes the operations of the transport's clients. @internal */
+  readonly operationTracer?: OperationTracer;
 }
 
 /** A call was not forwarded and did not reach its target, so another route may be tried. */

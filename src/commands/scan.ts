@@ -53,7 +53,6 @@ A scan that stops early prints a cursor from which to continue. --timeout applie
     'older-than': durationFlag({ summary: 'only keys last written at least this long ago' }),
     keys: Flags.boolean({
       summary: 'print keys without fetching their values',
-      aliases: ['keys-only'],
     }),
     count: Flags.boolean({ summary: 'print only the number of matching keys' }),
     limit: Flags.custom<number>({

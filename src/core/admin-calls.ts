@@ -59,28 +59,28 @@ export interface AdminCalls {
   /** Describes the tombstones that the receiving node still stores. */
   tombstones(timeoutMs: number): Promise<TombstonesView>;
   /** Returns the receiving node's settings and metrics. */
-  diagnostics?(timeoutMs: number): Promise<DiagnosticsView>;
+  diagnostics(timeoutMs: number): Promise<DiagnosticsView>;
   /** Returns the receiving node's slowest requests, without the keys that the caller may not read. */
-  slow?(query: SlowQuery, timeoutMs: number): Promise<SlowView>;
+  slow(query: SlowQuery, timeoutMs: number): Promise<SlowView>;
   /** Returns a gzipped CPU profile of the receiving node. */
-  profile?(durationMs: number, timeoutMs: number): Promise<Uint8Array>;
+  profile(durationMs: number, timeoutMs: number): Promise<Uint8Array>;
   /** Controls a job on the receiving node's store. */
   storageJob(request: StorageJobRequest, timeoutMs: number): Promise<StorageJobView>;
   namespaces(timeoutMs: number): Promise<NamespacesView>;
   changeNamespace(change: NamespaceChange, timeoutMs: number): Promise<NamespaceChanged>;
   /** Shows or changes the cluster's settings. */
-  settings?(call: SettingsCall, timeoutMs: number): Promise<SettingsView>;
+  settings(call: SettingsCall, timeoutMs: number): Promise<SettingsView>;
   topology(timeoutMs: number): Promise<TopologyView>;
   /** Resolves once the change is decided. A plan that it starts keeps running. */
   changeTopology(request: TopologyChangeRequest, timeoutMs: number): Promise<TopologyView>;
   /** Makes the receiving node redirect clients, or accept them again. */
   drain(drained: boolean, timeoutMs: number): Promise<DrainView>;
   /** Starts, shows or cancels a backup that the receiving node drives, or sets the schedule. */
-  backup?(call: BackupCall, timeoutMs: number): Promise<BackupResult>;
+  backup(call: BackupCall, timeoutMs: number): Promise<BackupResult>;
   /** Reads one page of the receiving node's audit log. */
-  audit?(query: AuditQuery, timeoutMs: number): Promise<AuditPage>;
+  audit(query: AuditQuery, timeoutMs: number): Promise<AuditPage>;
   /** Sets which data operations the cluster audits, and returns the setting. */
-  changeAudit?(change: AuditChange, timeoutMs: number): Promise<AuditSettingView>;
+  changeAudit(change: AuditChange, timeoutMs: number): Promise<AuditSettingView>;
   /** Returns the busiest keys. Over gRPC, those that the caller may not read are hidden. */
   hot(query: HotQuery, timeoutMs: number): Promise<HotView>;
   /** Says why the cluster is slow. */
@@ -94,7 +94,8 @@ export interface AdminCalls {
 }
 
 /** The admin calls as a node serves them: a change of the metadata carries its requester. */
-export interface ServedAdminCalls extends Required<Omit<AdminCalls, 'users' | 'security'>> {
+export interface ServedAdminCalls extends Omit<AdminCalls, 'users' | 'security'> {
+  readonly restore: RestoreCalls;
   /** With `complete`, it lists every observer's view by name. */
   gossip(timeoutMs: number, complete?: boolean): Promise<GossipView>;
   changeNamespace(

@@ -1515,10 +1515,12 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
           field: [
             {"name":"response","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","oneofIndex":0,"jsonName":"response"},
             {"name":"failed","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Error","oneofIndex":0,"jsonName":"failed"},
-            {"name":"too_old","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":0,"jsonName":"tooOld"},
           ],
           oneofDecl: [
             {"name":"body"},
+          ],
+          reservedRange: [
+            {"start":3,"end":4},
           ],
         },
         {

@@ -47,6 +47,18 @@ interface Exchange<T> {
   readonly bytesOf: (result: T) => number;
 }
 
+const unserved = (): Promise<never> =>
+  Promise.reject(new KvError('KV_USAGE', 'only a real process serves this call'));
+
+/** The admin calls that a node's process serves, and a simulated node therefore lacks. */
+export const PROCESS_CALLS = {
+  diagnostics: unserved,
+  slow: unserved,
+  profile: unserved,
+  audit: unserved,
+  changeAudit: unserved,
+};
+
 /** Opens a client's connection over the simulated network: function calls with latency and loss. */
 export function simConnection(parts: SimConnectionParts): ClientConnection {
   const channel = new SimChannel(parts);
@@ -59,6 +71,7 @@ export function simConnection(parts: SimConnectionParts): ClientConnection {
     servesDirect: () => channel.servesDirect(),
     routerDc: () => channel.routerDc,
     close: () => channel.close(),
+    ...PROCESS_CALLS,
     ...nodeAdminCalls((ms, call) => channel.callNode(ms, call), parts.process),
     describe: (ms, query) =>
       channel.call(ms, (target) =>

@@ -7,10 +7,7 @@ import { Stage } from '../support/processes/stage.js';
 import { consumerTool } from './tools.js';
 
 const PROGRAM = `
-import { connect, KvClient } from 'kv';
-import { KvError } from 'kv/errors';
-import { GrpcClientTransport } from 'kv/grpc';
-import { systemEnv } from 'kv/system-env';
+import { connect, GrpcClientTransport, KvClient, KvError, systemEnv } from 'kv';
 
 async function main(): Promise<void> {
   const kv: KvClient = await connect();
@@ -27,8 +24,7 @@ void main();`;
 const JEST_TESTS = `
 const { connect, KvError } = require('kv');
 
-test('the entry points share their classes', async () => {
-  expect(require('kv/errors').KvError).toBe(KvError);
+test('errors have the exported class', async () => {
   const kv = await connect();
   await expect(kv.get('')).rejects.toBeInstanceOf(KvError);
   await kv.close();

@@ -9,7 +9,6 @@ import { Stage } from '../support/processes/stage.js';
 import { consumerTool } from './tools.js';
 
 const PACKAGES = ['kv', 'kv-client'];
-const ENTRIES = ['', '/grpc', '/system-env', '/errors'];
 
 const stage = new Stage();
 /** A project that has both packages. */
@@ -44,12 +43,12 @@ async function outputOf(...args: readonly string[]): Promise<string> {
 
 describe.each(PACKAGES)('a program that imports %s', (name) => {
   const program = `
-    import { connect, ERRORS } from '${name}';
+    import { connect, KvError } from '${name}';
     connect().then(async (kv) => {
       await kv.put('k', 'v');
       const { message } = await kv.get('').catch((error) => error);
       console.log((await kv.get('k')).text(), (await kv.status()).nodes[0].name, message);
-      console.log(JSON.stringify(ERRORS));
+      console.log(JSON.stringify(new KvError('KV_UNAVAILABLE', '').row));
       await kv.close();
     });`;
   const tool = (path: string): string => `require(${JSON.stringify(consumerTool(path))})`;
@@ -80,21 +79,12 @@ describe.each(PACKAGES)('a program that imports %s', (name) => {
     await outputOf('--eval', paths + script());
     expect(await outputOf(file)).toBe(await outputOf(input));
   });
-
-  it('runs without process.getBuiltinModule, as on Node.js 22.2', async () => {
-    const required = program.replace(/import (.*) from (.*);/, 'const $1 = require($2);');
-    const file = write('old.cjs', `delete process.getBuiltinModule; ${required}`);
-    expect(await outputOf('--no-experimental-require-module', file)).toMatch(/^v n1 /);
-  });
 });
 
 describe('the types', () => {
-  it.each(PACKAGES.flatMap((name) => ENTRIES.map((entry) => name + entry)))(
-    'that the signatures of %s mention are all exported',
-    (entry) => {
-      expect(unexportedTypes(write('all.mts', `export * from '${entry}';`))).toEqual([]);
-    },
-  );
+  it.each(PACKAGES)('that the signatures of %s mention are all exported', (entry) => {
+    expect(unexportedTypes(write('all.mts', `export * from '${entry}';`))).toEqual([]);
+  });
 
   it.each([
     ['typescript-5.0', 'commonjs'],
@@ -117,9 +107,6 @@ const TYPED = `
   import type { FoundValue, GetResult, KvClient, KvManyError, ScanEntry, Change } from 'kv-client';
   export const save = (kv: KvClient) => kv.put('k', 'v');
   export const check = (kv: KvClient) => kv.exists('k');
-  export const nodes = async (kv: KvClient) => (await kv.status()).nodes.map((one) => one.report);
-  export const spaces = async (kv: KvClient) => (await kv.describe()).namespaces;
-  export const storage = (kv: KvClient) => kv.askAny((node, ms) => node.gossip(ms));
   export const saveWhole = (kv: whole.KvClient) => kv.put('k', 'v');
   type Own = [KvClient, GetResult, FoundValue, ScanEntry, Change, KvManyError];
   type Other = [whole.KvClient, whole.GetResult, whole.FoundValue, whole.ScanEntry, whole.Change, whole.KvManyError];

@@ -4,7 +4,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import type { KvClient } from '../../../src/client/client.js';
 import { LATENCY_LIMITS } from '../../../src/core/latency/latency-views.js';
-import { assert } from '../../../src/stdx/assert.js';
 import { defaultEnvironment } from '../../support/real-cluster.js';
 import { MODES } from './workload.js';
 
@@ -51,7 +50,6 @@ export class Upkeep {
     const { client, report } = this.#parts;
     try {
       const status = await client.askAny((node, ms) => {
-        assert(node.backup !== undefined, 'the gRPC transport makes backup calls');
         return node.backup({ action: 'status' }, ms);
       });
       const { last, problem } = status.scheduled ?? {};

@@ -203,9 +203,9 @@ export function backup(stage: Stage): Promise<Result> {
   const { admin, cluster, options } = stage;
   const root = resolve(SCRATCH, 'backups');
   const ask = (backupCall: BackupCall) => async (node: AdminCalls, ms: number) =>
-    await node.backup?.(backupCall, ms);
+    await node.backup(backupCall, ms);
   const call = async (backupCall: BackupCall) => {
-    const job = (await admin.askNode(cluster.endpoints[0]!, ask(backupCall)))?.job;
+    const { job } = await admin.askNode(cluster.endpoints[0]!, ask(backupCall));
     assert(job !== undefined, 'the driver returns its backup');
     return job;
   };
@@ -231,7 +231,7 @@ export function backup(stage: Stage): Promise<Result> {
       await call({ action: 'cancel' });
       await until('the end of the backup', async () => {
         const all = await askAll(stage, ask({ action: 'status' }));
-        return all.every((one) => one?.running === undefined && one?.job?.state !== 'running');
+        return all.every((one) => one.running === undefined && one.job?.state !== 'running');
       });
       rmSync(root, { recursive: true });
       await settle();

@@ -9,7 +9,6 @@ import {
 } from '../../core/backup/backup-views.js';
 import { expected, isErrorCode, KvError } from '../../core/errors.js';
 import type { StatusView } from '../../core/views/status-views.js';
-import { assert } from '../../stdx/assert.js';
 import { queryEach, type QueriedNode } from '../each-node.js';
 import { detachedFrom, showing } from '../job/found-job.js';
 import { isOutage, NO_DISPLAY, pollJob, type JobDisplay, type JobWatch } from '../job/poll-job.js';
@@ -26,7 +25,6 @@ type SendBackupCall = (call: BackupCall) => Promise<BackupResult>;
 function backupCallerOf(client: KvClient, { endpoint }: QueriedNode): SendBackupCall {
   return (call) =>
     client.askNode(endpoint, (node, ms) => {
-      assert(node.backup !== undefined, "kv's own transports can back up");
       return node.backup(call, ms);
     });
 }

@@ -51,7 +51,6 @@ export const BENCH_FLAGS = {
   duration: durationFlag({ summary: 'how long to measure [default: 30s]' }),
   warmup: warmupFlag({
     summary: 'how long to run before measuring [default: 5s]',
-    aliases: ['warm-up'],
   }),
   jobs: countFlag(1, 64)({ summary: 'processes that generate the load', default: 1 }),
   workload: Flags.option({

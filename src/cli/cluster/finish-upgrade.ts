@@ -1,5 +1,4 @@
 import type { KvClient } from '../../client/client.js';
-import { assert } from '../../stdx/assert.js';
 import { describedEndpoint } from '../member-endpoint.js';
 
 /**
@@ -9,7 +8,6 @@ import { describedEndpoint } from '../member-endpoint.js';
 export async function finishUpgrade(client: KvClient): Promise<void> {
   const described = await client.describe();
   await client.askNode(describedEndpoint(described), (node, ms) => {
-    assert(node.settings !== undefined, 'a gRPC connection has every admin method');
     return node.settings({ values: {}, dryRun: false, finishesUpgrade: true }, ms);
   });
 }

@@ -88,11 +88,11 @@ export class BundleCollector {
       save('events.json', (node, ms) => node.events({ limit: this.counts.eventsPerNode }, ms)),
       save('storage.json', (node, ms) => node.storage(ms)),
       save('repairs.json', (node, ms) => node.repair({ action: 'jobs', job: undefined }, ms)),
-      save('backup.json', async (node, ms) => await node.backup?.({ action: 'status' }, ms)),
+      save('backup.json', (node, ms) => node.backup({ action: 'status' }, ms)),
       save('settings.json', async (node, ms) => {
-        const view = await node.diagnostics?.(ms);
-        metrics = view?.metrics;
-        return view?.settings;
+        const view = await node.diagnostics(ms);
+        metrics = view.metrics;
+        return view.settings;
       }),
     ]);
     if (metrics !== undefined) await add(`${folder}/metrics.txt`, metrics);

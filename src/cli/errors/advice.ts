@@ -22,7 +22,6 @@ const HARMFUL: ReadonlySet<string> = new Set([
   'cluster recover',
   'cluster restart',
   'compact cancel',
-  'compact stop',
   'context remove',
   'dc abandon',
   'dc retire',

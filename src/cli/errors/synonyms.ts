@@ -168,6 +168,7 @@ const FLAGS: Readonly<Record<string, string>> = {
   '--username': 'user',
   '--tls': 'ca',
   '--cacert': 'ca',
+  '--keys-only': 'keys',
   '--vclock': 'causal-context',
   '--processes': 'jobs',
   '--in': 'file',

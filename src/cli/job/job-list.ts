@@ -94,7 +94,7 @@ export async function jobsOfNode(
       return [...storage.jobs.map(storageJob), ...(storage.cleanups?.rows ?? [])];
     }),
     ask(async (one, ms) => {
-      const job = (await one.backup?.({ action: 'status' }, ms))?.job;
+      const { job } = await one.backup({ action: 'status' }, ms);
       return job === undefined ? [] : [backupJob(job)];
     }),
   ]);

@@ -13,7 +13,6 @@ import {
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import { encodeKey } from '../../host/key-encoding.js';
 import { clipText, textWidth } from '../../host/text-width.js';
-import { assert } from '../../stdx/assert.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatElapsed, formatLatency } from '../../stdx/figures.js';
@@ -71,7 +70,6 @@ export async function fetchSlow(
       ? new KvError('KV_UNREACHABLE', 'it is down')
       : await client
           .askNode(endpointOf(member), (one, ms) => {
-            assert(one.slow !== undefined, 'a gRPC connection has every admin method');
             return one.slow(query, ms);
           })
           .catch(expected);

@@ -49,7 +49,7 @@ async function graceWarnings(
   const view = await client
     .askNode(
       describedEndpoint(described),
-      async (node, ms) => await node.settings?.({ values: {}, dryRun: false }, ms),
+      async (node, ms) => await node.settings({ values: {}, dryRun: false }, ms),
     )
     .catch((error: unknown) => void expected(error));
   const rowOf = (name: SettingName) => view?.settings.find((row) => row.name === name);

@@ -8,7 +8,6 @@ import {
   type AuditRecord,
 } from '../../core/security/audit-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
-import { assert } from '../../stdx/assert.js';
 import { countOf, namesText } from '../../stdx/wording.js';
 import { queryEach, type QueriedNode } from '../each-node.js';
 import type { MissingPart, Warning } from '../output/envelope.js';
@@ -86,7 +85,6 @@ export class AuditFeed {
     for (let count = 0; count < wanted && pages.at(-1)?.more !== false;) {
       const query: AuditQuery = { ...filter, sinceMs, position, forwards };
       const page = await client.askNode(endpoint, (node, ms) => {
-        assert(node.audit !== undefined, 'a gRPC connection has every admin call');
         return node.audit(query, ms);
       });
       pages.push(page);

@@ -56,7 +56,7 @@ export function loadTls(login: Login): TlsOptions | undefined {
 function checkComplete({ ca, cert, user, ...files }: Login): void {
   if (user !== undefined) checkUserName(user);
   if (cert === undefined && files['cert-key'] !== undefined)
-    throw badUsage("--cert-key (or --key) is a certificate's private key: add --cert FILE");
+    throw badUsage("--cert-key is a certificate's private key: add --cert FILE");
   if (user === undefined && files['password-file'] !== undefined)
     throw badUsage('--password-file holds the password to log in with: add --user NAME');
   if (ca !== undefined) return;

@@ -20,14 +20,12 @@ export function loginFlags(
   return {
     ca: pathFlag({
       summary: "connect with TLS, trusting this authority's certificate",
-      aliases: ['cacert'],
       ...extra('ca'),
     }),
     cert: pathFlag({ summary: 'log in with this certificate', ...extra('cert') }),
     // Some commands have their own --key, for a key in the store.
     'cert-key': pathFlag({
       summary: "the certificate's private key [default: NAME.key beside it]",
-      aliases: ['key'],
       ...extra('cert-key'),
     }),
     user: Flags.string({

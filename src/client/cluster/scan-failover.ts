@@ -6,6 +6,7 @@ import { LIMIT_PROBE_MS } from '../../core/rate-limit.js';
 import type { ScanRequest, ScanResult } from '../../core/scan/scan-messages.js';
 import type { Version } from '../../core/version/version.js';
 import { formatAddress } from '../../stdx/address.js';
+import { assert } from '../../stdx/assert.js';
 import { Backoff } from '../../stdx/backoff.js';
 import { LruCache } from '../../stdx/lru-cache.js';
 import { memoize } from '../../stdx/memoize.js';
@@ -14,7 +15,7 @@ import type { ReadCache } from '../hot/read-cache.js';
 import type { RetryLoop } from '../operations/retry-loop.js';
 import type { ClientOptions, ReadOptions } from '../options.js';
 import { allRoutes, ANYWHERE, rackPageRoute, type RouteSources } from '../policies/route-policy.js';
-import { activeTracer, traced, type ClientConnection } from '../transport.js';
+import type { ClientConnection } from '../transport.js';
 import { addKeyTexts, type KeyVersions } from '../versions.js';
 import type { ClusterPin } from './cluster-pin.js';
 import { failOver } from './fail-over.js';
@@ -131,14 +132,21 @@ interface PageCall<P> {
   readonly preferred?: ClientConnection | undefined;
 }
 
-const fetchTraced: typeof fetchWithFailover = (source, call, options) => {
-  const tracer = activeTracer(source.options.transport);
+const fetchTraced: typeof fetchWithFailover = async (source, call, options) => {
+  const tracer = source.options.transport.operationTracer;
   const fetch = () => fetchWithFailover(source, call, options);
-  if (tracer === undefined) return fetch();
+  if (tracer?.isActive() !== true) return await fetch();
   const { namespace, level } = call.request;
   const message = { operation: call.operation, namespace, key: undefined, level };
+  let node: ClientConnection | undefined;
   // Subscribers get the page, without the connection that served it.
-  return traced(tracer, message, { run: fetch, shown: ({ page }) => page });
+  const page = await tracer.trace(message, async () => {
+    const fetched = await fetch();
+    node = fetched.node;
+    return fetched.page;
+  });
+  assert(node !== undefined, 'a tracer runs its operation');
+  return { page, node };
 };
 
 async function fetchWithFailover<P extends { readonly clusterId: string }>(

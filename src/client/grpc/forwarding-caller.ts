@@ -77,7 +77,6 @@ export class ForwardingCaller implements AdminCaller {
         return body.value;
       case 'failed':
         throw this.#connection.advise(errorFromMessage(body.value));
-      case 'tooOld':
       case undefined:
         throw new KvError(
           'KV_NOT_A_KV_NODE',

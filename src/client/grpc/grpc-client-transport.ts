@@ -47,8 +47,8 @@ const TRANSPORT_OPTIONS = {
 
 /** The client's gRPC transport: one connection per node, dialled on first use. */
 export class GrpcClientTransport implements ClientTransport {
-  /** Stands for `tracer`, and leaves that name free for subclasses. */
-  readonly [name: `tracer${string}`]: any;
+  /** @internal */
+  readonly operationTracer = OPERATION_CHANNEL;
   readonly #env: StreamEnv & SystemEnv;
   readonly #dialMs: number | undefined;
   readonly #onNotice: OnNotice | undefined;
@@ -59,21 +59,22 @@ export class GrpcClientTransport implements ClientTransport {
   readonly #watches = new Set<StaleWatch>();
   readonly #known = new KnownDescription();
 
-  /** `dialMs` overrides the dial timeout of 2 s, and makes it final for a client with `failFast`. */
   constructor(
     env: SystemEnv,
     options: SecurityOptions & {
+      /** @internal */
       readonly agent?: string | undefined;
+      /** Overrides the dial timeout of 2 s, and makes it final for a client with `failFast`. @internal */
       readonly dialMs?: number | undefined;
       /** For a router, whose clients reword the advice in an error themselves. @internal */
       readonly keepsAdvice?: boolean;
+      /** @internal */
       readonly onNotice?: OnNotice | undefined;
       readonly onWarning?: ((warning: KvError) => void) | undefined;
     } = {},
   ) {
     checkOptions(options, TRANSPORT_OPTIONS);
     this.#env = { ...env, redials: new RedialPacer(env.clock) };
-    if (!Reflect.has(this, 'tracer')) Object.assign(this, { tracer: OPERATION_CHANNEL });
     this.#dialMs = options.dialMs;
     this.#onNotice = options.onNotice;
     const keepsAdvice = options.keepsAdvice ?? options.agent === COMMAND_AGENT;
@@ -263,7 +264,7 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
   }
 }
 
-/** Returns the gRPC calls of a connection, with the rights of a router's client if one is given. */
+/** Returns the gRPC calls of a connection, with the rights of a router's client if one is given. @internal */
 export function grpcCallerOf(
   node: ClientConnection,
   caller: RoutedCaller | undefined,

@@ -26,7 +26,7 @@ import {
   connectedRoute,
   type RouteSources,
 } from '../policies/route-policy.js';
-import { activeTracer, traced, type ClientConnection } from '../transport.js';
+import type { ClientConnection } from '../transport.js';
 import { addResultTexts } from '../versions.js';
 import { LimitGates } from './limit-gates.js';
 import { clientClosed, OpenCalls } from './open-calls.js';
@@ -119,11 +119,11 @@ export class Dispatcher {
 
   /** Runs one operation. @throws KvError */
   run(request: ClientRequest, options: ReadOptions): Promise<ClientResult> {
-    const tracer = activeTracer(this.#options.transport);
-    if (tracer === undefined) return this.#run(request, options);
+    const tracer = this.#options.transport.operationTracer;
+    if (tracer?.isActive() !== true) return this.#run(request, options);
     const { kind: operation, namespace, key, level } = request;
     const run = (): Promise<ClientResult> => this.#run(request, options);
-    return traced(tracer, { operation, namespace, key, level }, { run });
+    return tracer.trace({ operation, namespace, key, level }, run);
   }
 
   async #run(request: ClientRequest, options: ReadOptions): Promise<ClientResult> {

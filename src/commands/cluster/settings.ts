@@ -8,7 +8,6 @@ import { warnOfLosses, LOSS_FLAGS, SHORTER_GRACE } from '../../cli/setting-chang
 import { parseEdits, rangeText } from '../../core/metadata/setting-changes.js';
 import { SETTING_NAMES, SETTINGS, type SettingName } from '../../core/settings.js';
 import type { SettingView } from '../../core/views/setting-views.js';
-import { assert } from '../../stdx/assert.js';
 import { parseDuration } from '../../stdx/duration.js';
 
 const COLUMNS: readonly Column<SettingView>[] = [
@@ -70,7 +69,6 @@ A change that could lose or revive data is refused. The hint window must stay sh
         const described = await client.describe();
         const send = (isTrial: boolean) =>
           client.askNode(describedEndpoint(described), (node, ms) => {
-            assert(node.settings !== undefined, 'a gRPC connection has every admin method');
             return node.settings({ values, dryRun: isTrial }, ms);
           });
         if (!Object.keys(DELETED).some((name) => name in values)) return await send(dryRun);

@@ -90,7 +90,7 @@ The node stands still while the profile starts, however short it is: for 0.1 to 
       await this.#announce(name, durationMs);
       return await client.askNode(
         endpoint,
-        async (one, ms) => await one.profile?.(durationMs, ms + DEADLINE_FACTOR * durationMs),
+        async (one, ms) => await one.profile(durationMs, ms + DEADLINE_FACTOR * durationMs),
       );
     });
     assert(responses[0] !== undefined, 'a gRPC connection has every admin method');

@@ -5,7 +5,6 @@ import { adviceLines, document } from '../../cli/output/lines.js';
 import { auditSettingLines } from '../../cli/security/render-audit.js';
 import { changeLines } from '../../cli/setting-change.js';
 import { AUDITED_DATA, AUDITED_KEYS } from '../../core/security/audit-views.js';
-import { assert } from '../../stdx/assert.js';
 
 /** Shows or changes which data operations are audited. */
 export default class SecurityAudit extends ClientCommand {
@@ -36,7 +35,6 @@ A change applies to the whole cluster, and needs an admin over TLS.`;
       const described = await client.describe();
       const send = ({ data, keys }: Partial<typeof flags>) =>
         client.askNode(describedEndpoint(described), (node, ms) => {
-          assert(node.changeAudit !== undefined, 'a gRPC connection has every admin call');
           return node.changeAudit({ data, keys }, ms);
         });
       const before = await send({});

@@ -163,8 +163,6 @@ export interface NodeReport extends RepairReport {
   readonly scrubOverdueMs?: number | undefined;
   /** Present while background work yields to the node's clients. */
   readonly throttling?: { readonly rows: readonly ThrottledWork[] } | undefined;
-  /** Always absent; use `throttling`. It stays because 0.6.0 declared it. */
-  readonly throttled?: readonly ThrottledWork[] | undefined;
   /** Present while a backlog of upkeep grows or slows the writers. */
   readonly backlogs?: { readonly rows: readonly BacklogView[] } | undefined;
   /** Damage found in the node's store. */

@@ -176,9 +176,7 @@ type SentOtherwise =
   | `replica.${'listed.copies.digest' | 'listed.watermarkMs' | 'scanned.copies.savedBytes'}`;
 
 /** Fields that are not meant to be sent. */
-type NotSent =
-  | 'meta().join.authenticate'
-  | `${string}.report.${'notUp' | 'sightings.hasLeft' | 'throttled'}`;
+type NotSent = 'meta().join.authenticate' | `${string}.report.${'notUp' | 'sightings.hasLeft'}`;
 
 type None<Paths extends never> = Paths;
 

@@ -15,11 +15,11 @@ beforeAll(async () => {
 
 afterAll(() => stage.clear());
 
-it('takes connection and output flags before the command, also as --endpoints', async () => {
+it('takes connection and output flags before the command', async () => {
   expect(await kv('put -- -k v')).toMatchObject({ code: 0 });
-  const get = await stage.command([`--endpoints=${address}`, '-n', 'default', 'get', '--', '-k']);
+  const get = await stage.command([`--endpoint=${address}`, '-n', 'default', 'get', '--', '-k']);
   expect(get).toMatchObject({ code: 0, stdout: 'v' });
-  const list = await stage.command(['--json', '--endpoints', address, 'node', 'list']);
+  const list = await stage.command(['--json', '--endpoint', address, 'node', 'list']);
   expect(JSON.parse(list.stdout)).toMatchObject({ command: 'node list' });
 });
 

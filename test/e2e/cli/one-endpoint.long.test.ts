@@ -46,7 +46,6 @@ const GROUPS: readonly (readonly Row[])[] = [
     ['compact --node n3', 0, /n3/],
     ['compact --detach', 0, /n1[^]*n2[^]*n3/],
     ['compact status', 0, /n1[^]*n2[^]*n3/],
-    ['compact stop', 0, /no compaction is running|is stopping/],
     ['compact cancel', 0, /no compaction is running|is stopping/],
   ],
   [

@@ -9,8 +9,7 @@ import { Stage, type CommandEnd } from '../../support/processes/stage.js';
 import { ROOT } from '../../support/processes/staged-process.js';
 
 const WITH_CONNECT = `
-import { connect } from 'kv';
-import { KvError } from 'kv/errors';
+import { connect, KvError } from 'kv';
 connect(process.argv[2]).then(async (kv) => {
   await kv.put('k', 'v');
   const refusal = await kv.get('').catch((error) => error);
@@ -19,10 +18,9 @@ connect(process.argv[2]).then(async (kv) => {
 });`;
 
 const WITH_TRANSPORT = `
-import { GrpcClientTransport } from 'kv/grpc';
-import { systemEnv } from 'kv/system-env';
+import { GrpcClientTransport, systemEnv } from 'kv';
 const [host, port] = process.argv[2].split(':');
-const connection = new GrpcClientTransport(systemEnv()).connect({ host, port });
+const connection = new GrpcClientTransport(systemEnv()).connect({ host, port: Number(port) });
 connection.describe(30_000).then(({ name }) => console.log(name)).finally(() => connection.close());`;
 
 let stage: Stage;

@@ -17,7 +17,6 @@ const CREATIONS = (
     /(?<=^kv )namespace create .*/gm,
   ) ?? []
 ).map((line) => line.split(' '));
-const ENTRIES = ['', '/grpc', '/system-env', '/errors'];
 
 /** Its folder is the project. It lies outside the checkout, so it finds none of kv's dependencies. */
 let stage: Stage;
@@ -79,10 +78,7 @@ describe("the manual's programs", () => {
   it('compile against its types alone, and run', async () => {
     for (const [at, { code }] of PROGRAMS.entries())
       writeFileSync(inProject(`${files[at]}.mts`), code.replace('127.0.0.1:7401', address));
-    writeFileSync(
-      inProject('required.cts'),
-      ENTRIES.map((one) => `export * from 'kv-client${one}';`).join('\n'),
-    );
+    writeFileSync(inProject('required.cts'), "export * from 'kv-client';");
     const compilerOptions = { module: 'node16', target: 'es2022', strict: true, types: [] };
     writeFileSync(inProject('tsconfig.json'), JSON.stringify({ compilerOptions }));
     await outputOf(join(ROOT, 'node_modules/typescript-native/bin/tsc'), '-p', stage.dir);
@@ -112,11 +108,9 @@ it('kv-client has the exports of kv in both forms, and they share their errors',
   const program = `
     import { deepEqual, ok } from 'node:assert/strict';
     import { createRequire } from 'node:module';
-    for (const entry of ${JSON.stringify(ENTRIES)}) {
-      const imported = await import('kv-client' + entry);
-      deepEqual(Object.keys(imported), Object.keys(await import('kv' + entry)));
-      deepEqual({ ...imported }, { ...createRequire(import.meta.url)('kv-client' + entry) });
-    }
+    const imported = await import('kv-client');
+    deepEqual(Object.keys(imported), Object.keys(await import('kv')));
+    deepEqual({ ...imported }, { ...createRequire(import.meta.url)('kv-client') });
     const both = [await import('kv'), await import('kv-client')];
     for (const [one, other] of [both, both.toReversed()]) {
       const kv = await one.connect();

@@ -91,7 +91,7 @@ function change(user: UserChange): Promise<unknown> {
 }
 
 async function audited(data: boolean, user: string): Promise<readonly AuditRecord[]> {
-  return defined(await admin.audit?.({ data, user, sinceMs: 0, forwards: false }, MS)).records;
+  return defined(await admin.audit({ data, user, sinceMs: 0, forwards: false }, MS)).records;
 }
 
 const messageOf = (error: unknown): string => asKvError(error).message;
@@ -188,7 +188,7 @@ describe('a caller behind a router', { timeout: 120_000 }, () => {
   });
 
   it('is audited with its address and the router, and ends its Redis connection', async () => {
-    await admin.changeAudit?.({ data: 'all' }, MS);
+    await admin.changeAudit({ data: 'all' }, MS);
     await change({ action: 'create', name: 'app', roles: ['reader'], password: PASSWORD });
     const redis = await SocketClient.open(edge.redis, { ca });
     const commands = ['GET a', 'AUTH app wrong', `AUTH app ${PASSWORD}`, 'GET a', 'SET a 1'];

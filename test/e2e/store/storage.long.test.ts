@@ -67,7 +67,7 @@ describe('the stores of a cluster', () => {
       detached: false,
       jobs: ['n1', 'n2', 'n3'].map((node) => ({ node, state: 'done' })),
     });
-    const stop = await stage.command(['compact', 'stop', ...at]);
+    const stop = await stage.command(['compact', 'cancel', ...at]);
     expect(stop).toMatchObject({ code: 0, stdout: 'no compaction is running\n' });
     expect((await stage.command(['compact', 'status', ...at])).stdout).toMatch(/\nn3 +done/);
   });
@@ -119,8 +119,8 @@ describe('a node whose store is damaged', () => {
     expect(end.stderr).not.toMatch(/^ {4}at /m);
   });
 
-  it('makes kv compact stop exit as unavailable', async () => {
-    const stop = await stage.command(['compact', 'stop', '-e', cluster.endpoints()]);
+  it('makes kv compact cancel exit as unavailable', async () => {
+    const stop = await stage.command(['compact', 'cancel', '-e', cluster.endpoints()]);
     expect(stop).toMatchObject({ code: ERRORS.KV_UNAVAILABLE.exit });
     expect(stop.stderr).toContain('n2');
   });

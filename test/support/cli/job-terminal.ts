@@ -192,7 +192,7 @@ export const KINDS: Readonly<Record<RequestedJob['kind'], Kind>> = {
   compact: {
     ...storage('compact'),
     shows: ['compact status'],
-    cancels: ['compact stop', 'compact cancel'],
+    cancels: ['compact cancel'],
   },
   verify: storage('verify'),
   backup: {

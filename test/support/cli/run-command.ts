@@ -6,6 +6,7 @@ import type { ClientConnection } from '../../../src/client/transport.js';
 import { KvError } from '../../../src/core/errors.js';
 import { SystemClock } from '../../../src/host/system-clock.js';
 import { nodeAdminCalls } from '../../../src/node/node-admin-calls.js';
+import { PROCESS_CALLS } from '../../../src/sim/sim-connection.js';
 
 const config = await Config.load(fileURLToPath(new URL('../../..', import.meta.url)));
 
@@ -80,5 +81,6 @@ const SILENT: Omit<ClientConnection, 'endpoint'> = {
   operate: (_request, _remainingMs, done) => {
     done(new KvError('KV_UNREACHABLE', 'n1:7400: no response'));
   },
+  ...PROCESS_CALLS,
   ...nodeAdminCalls(silent, new SystemClock()),
 };

@@ -15,10 +15,7 @@ const { version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'))
 export const PACKAGE_FILE = `kv-${version}.tgz`;
 
 const PROGRAM = `
-import { KvClient, type ClientOptions, type KvManyError } from 'kv';
-import { KvError } from 'kv/errors';
-import { GrpcClientTransport } from 'kv/grpc';
-import { systemEnv } from 'kv/system-env';
+import { GrpcClientTransport, KvClient, KvError, systemEnv, type ClientOptions, type KvManyError } from 'kv';
 
 const [host = '', port = ''] = (process.argv[2] ?? '').split(':');
 const env = systemEnv();
@@ -55,15 +52,11 @@ new KvError('KV_USAGE', 'no').reason?.split('-').map((word) => word);
 (error: unknown) => error instanceof KvError && error.brief?.split(' ').map((word) => word);
 (error: KvManyError) => error.subject?.split(':').map((part) => part);
 
-// Transports and connections may lack what later releases added, or use the names themselves.
+// The admin calls are no part of the published types.
+// @ts-expect-error
+void client.status;
+
 type Transport = ClientOptions['transport'];
-type Connection = ReturnType<Transport['connect']>;
-type Older = Omit<Connection, 'latency' | 'slow' | 'profile' | 'settings' | 'through'>;
-(older: Older): Connection => ({ ...older, through: () => older });
-(older: Older): Connection => ({ ...older, latency: 5, slow: true, settings: { a: 1 } });
-(inner: Connection): Connection => ({ ...inner, latency: (query, ms) => inner.latency(query, ms) });
-(inner: GrpcClientTransport): Transport => ({ connect: (to) => inner.connect(to), tracer: inner.tracer });
-async () => (await client.askAny((node, ms) => node.latency({ sinceMs: 1 }, ms))).nodes.map((node) => node);
 class Logging implements Transport {
   private readonly tracer = console;
   connect: Transport['connect'] = (to) => new GrpcClientTransport(env).connect(to);

@@ -44,14 +44,8 @@ it('leads with a dozen commands of daily work', async () => {
 
 it.each([
   ['repair', 'list'],
-  ['compact', 'stop'],
   ['backup', 'cancel'],
 ])('does not list the older kv %s %s, which keeps its own help', async (topic, verb) => {
   expect(await help(topic)).not.toContain(`${topic} ${verb}`);
   expect(await help(topic, verb)).toContain(`kv ${topic} ${verb}`);
-});
-
-it('accepts both spellings of the warm-up', () => {
-  expect(config.findCommand('bench')?.flags['warmup']?.aliases).toEqual(['warm-up']);
-  expect(config.findCommand('node:start')?.flags['warm-up']?.aliases).toEqual(['warmup']);
 });

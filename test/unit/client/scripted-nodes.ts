@@ -8,6 +8,7 @@ import { eachTurn } from '../../../src/host/turn.js';
 import { nodeAdminCalls } from '../../../src/node/node-admin-calls.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';
+import { PROCESS_CALLS } from '../../../src/sim/sim-connection.js';
 import { SimProcess } from '../../../src/sim/sim-process.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { utf8Decode } from '../../../src/stdx/bytes.js';
@@ -112,6 +113,7 @@ export class ScriptedNodes {
     const silent = (): Promise<never> => Promise.reject(new KvError('KV_UNREACHABLE', 'scripted'));
     return {
       connect: (endpoint): ClientConnection => ({
+        ...PROCESS_CALLS,
         ...nodeAdminCalls(silent, this.process),
         endpoint,
         state: () => this.#state(endpoint.host),

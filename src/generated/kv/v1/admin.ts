@@ -68,9 +68,6 @@ export interface ForwardResponse {
     | //
     /** The target returned an error or was unreachable. */
     { readonly $case: "failed"; readonly value: Error }
-    | //
-    /** Never sent. */
-    { readonly $case: "tooOld"; readonly value: string }
     | undefined;
 }
 
@@ -2293,9 +2290,6 @@ export const ForwardResponse: MessageFns<ForwardResponse> = {
       case "failed":
         Error.encode(message.body.value, writer.uint32(18).fork()).join();
         break;
-      case "tooOld":
-        writer.uint32(26).string(message.body.value);
-        break;
     }
     return writer;
   },
@@ -2327,14 +2321,6 @@ export const ForwardResponse: MessageFns<ForwardResponse> = {
             }
 
             message.body = { $case: "failed", value: Error.decode(reader, reader.uint32()) };
-            continue;
-          }
-          case 3: {
-            if (tag !== 26) {
-              break;
-            }
-
-            message.body = { $case: "tooOld", value: reader.string() };
             continue;
           }
         }

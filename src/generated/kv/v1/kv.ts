@@ -33,9 +33,7 @@ export const OpKind = {
   OP_KIND_EXISTS: 2,
   OP_KIND_PUT: 3,
   OP_KIND_DELETE: 4,
-  /** OP_KIND_TRANSACT - Only for nodes that send the `kv-modes` response header. Others close the connection. */
   OP_KIND_TRANSACT: 5,
-  /** OP_KIND_SNAPSHOT - Only for nodes whose `kv-format` response header is at least 7. */
   OP_KIND_SNAPSHOT: 6,
   UNRECOGNIZED: -1,
 } as const;
