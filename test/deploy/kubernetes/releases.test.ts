@@ -127,7 +127,8 @@ describe('Helm', { timeout: 400_000 }, () => {
   });
 
   it('guards five pods, and finds them again', async () => {
-    await site.shell('helm install kv deploy/helm; kubectl scale statefulset kv --replicas 5');
+    await site.shell(`helm install kv deploy/helm --server-side=false
+    kubectl scale statefulset kv --replicas 5`);
     const before = await idsOnceThereAre(5, 'kv');
     const scale = 'kubectl scale statefulset kv --dry-run=server --replicas';
     await expect.poll(() => refusal(`${scale} 4`), POLL).toContain('kv-4 may hold data');
