@@ -71,7 +71,7 @@ function seedOf(text: string, flag: string, example: string): number {
 export async function faultsOf(word: string): Promise<Intensity | Scenario> {
   if (INTENSITIES.includes(word)) return word as Intensity;
   const text = await textOf(word);
-  if (text.includes('\0')) throw badUsage(`${word} is not a text file`);
+  if (text.includes('\0')) throw badUsage(`${word} is not a text file: save it as UTF-8`);
   try {
     return parseScenario(text);
   } catch (error) {
@@ -84,15 +84,14 @@ export async function faultsOf(word: string): Promise<Intensity | Scenario> {
 async function textOf(word: string): Promise<string> {
   const path = parsePath(word);
   if (typeof path !== 'string') throw badUsage(`--faults: ${JSON.stringify(word)}: ${path.wanted}`);
-  const bytes = await readFile(path).catch((cause: unknown) => {
+  try {
+    return decodeText(await readFile(path)).text;
+  } catch (cause) {
     throw badUsage(
       `--faults takes none, light, heavy, aftermath, or a scenario file; ${whyNot(word, cause)}`,
       { cause },
     );
-  });
-  const { text } = decodeText(bytes);
-  if (text.includes('\0')) throw badUsage(`--faults: ${path} is not a text file: save it as UTF-8`);
-  return text;
+  }
 }
 
 function whyNot(word: string, cause: unknown): string {
