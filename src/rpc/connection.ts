@@ -12,6 +12,7 @@ import {
 } from '@grpc/grpc-js';
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
+import { METADATA_FORMAT } from '../core/metadata/cluster-metadata.js';
 import { NoResponse } from '../core/no-response.js';
 import type { Clock, Timer } from '../env/clock.js';
 import { formatAddress, type Address } from '../stdx/address.js';
@@ -290,7 +291,8 @@ export class Connection {
       tls && login && `Basic ${Buffer.from(`${login.user}:${login.password}`).toString('base64')}`;
     this.#client = new Client(channelTarget(this.target), this.#credentials, {
       ...CHANNEL_OPTIONS,
-      'grpc.primary_user_agent': agent,
+      // The format lets a later release tell how old this one is.
+      'grpc.primary_user_agent': `${agent} kv-format/${METADATA_FORMAT}`.trim(),
       'grpc.max_receive_message_length': this.#receiveBytes,
     });
     endDialsWith(this.#client);

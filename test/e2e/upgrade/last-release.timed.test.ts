@@ -48,7 +48,7 @@ describe('a rolling upgrade from the last release under load', () => {
     await old('namespace create locks --mode serial', 'n1');
     await old('namespace create carts --mode siblings', 'n1');
     await kv('put cart milk -n carts', 'n1');
-    return () => upgrade.client.close();
+    return () => upgrade.close();
   });
 
   afterAll(() => stage.clear());
@@ -84,8 +84,8 @@ describe('a rolling upgrade from the last release under load', () => {
     await restart(name);
   });
 
-  it('fails no operation and loses nothing', async () => {
-    await upgrade.expectNoLoss();
+  it('fails no operation and loses nothing', async ({ annotate }) => {
+    await annotate(`none failed of ${await upgrade.expectNoLoss()}`);
     expect(await upgrade.progress('n3')).toMatchObject({ complete: true, code: 0 });
     expect((await kv('get counter -n locks', 'n3')).trim()).toBe(String(additions));
     expect(await kv('get cart -n carts', 'n3')).toContain('milk');

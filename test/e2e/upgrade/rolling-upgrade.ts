@@ -4,14 +4,18 @@ import type { KvClient } from '../../../src/client/client.js';
 import { METADATA_FORMAT } from '../../../src/core/metadata/cluster-metadata.js';
 import { QuorumLoad } from '../../support/processes/quorum-load.js';
 import { RealCluster } from '../../support/processes/real-cluster.js';
-import { whenReady } from '../../support/processes/real-node.js';
+import { readyFacts, readyFile, whenReady } from '../../support/processes/real-node.js';
 import type { CommandEnd, Stage } from '../../support/processes/stage.js';
-import { earlierBuild } from '../../support/processes/earlier-build.js';
+import { earlierBuild, lastLibrary } from '../../support/processes/earlier-build.js';
 
-/** Three real nodes of an earlier release, under load, that are restarted one at a time. */
+/**
+ * Three real nodes of the last release that are restarted one at a time. This build's library, that
+ * release's library and its router all send them load.
+ */
 export class RollingUpgrade {
   readonly client: KvClient;
-  readonly load: QuorumLoad;
+  readonly #loads = new Map<string, QuorumLoad>();
+  readonly #oldClients: KvClient[] = [];
   /** What each key that is written only once must hold; undefined after a delete. */
   readonly expected = new Map<string, string | undefined>();
   readonly #stage: Stage;
@@ -27,6 +31,7 @@ export class RollingUpgrade {
     await cluster.settled();
     const upgrade = new RollingUpgrade(stage, cluster, launcher);
     await upgrade.#writeOnce('old');
+    await upgrade.#startOldLoads();
     return upgrade;
   }
 
@@ -35,7 +40,31 @@ export class RollingUpgrade {
     this.#cluster = cluster;
     this.#launcher = launcher;
     this.client = cluster.client();
-    this.load = new QuorumLoad(this.client, 2);
+    this.#loads.set('library', new QuorumLoad(this.client, 2));
+  }
+
+  async #startOldLoads(): Promise<void> {
+    const nodes = this.#cluster.endpoints();
+    const flags = ['--join', nodes, '--ready-file', readyFile(this.#stage, 'r1')];
+    const ports = ['--listen', '127.0.0.1:0', '--http-listen', '127.0.0.1:0'];
+    const router = this.#stage.run([
+      process.execPath,
+      this.#launcher,
+      'router',
+      ...flags,
+      ...ports,
+    ]);
+    const { listen } = (await readyFacts(this.#stage, 'r1', router)) as { readonly listen: string };
+    const { connect } = await lastLibrary();
+    for (const [name, to] of Object.entries({ 'old-library': nodes, 'old-router': listen })) {
+      const client = await connect(to);
+      this.#oldClients.push(client);
+      this.#loads.set(name, new QuorumLoad(client, 1, name));
+    }
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([this.client, ...this.#oldClients].map((client) => client.close()));
   }
 
   at(name: string): string {
@@ -57,9 +86,10 @@ export class RollingUpgrade {
     const ready = whenReady(this.#stage, name, process);
     await Promise.race([ready, process.line(/warming up/)]);
     // At the full rate, each warm-up would last its whole 20 s.
-    await this.load.easedDuring(ready);
+    const loads = [...this.#loads.values()];
+    await Promise.all(loads.map((load) => load.easedDuring(ready)));
     await this.#cluster.settled();
-    await this.load.more(100);
+    await Promise.all(loads.map((load) => load.more(100)));
   }
 
   async progress(through: string): Promise<UpgradeView & { readonly code: number | null }> {
@@ -74,14 +104,17 @@ export class RollingUpgrade {
     return await this.#stage.command(args, { launcher: this.#launcher });
   }
 
-  /** Stops the load, and checks that no operation failed and no write is lost. */
-  async expectNoLoss(): Promise<void> {
-    await this.load.stop();
-    expect(await this.load.lost()).toEqual([]);
+  /** Stops the loads, checks that no call failed and no write is lost, and says how many were made. */
+  async expectNoLoss(): Promise<string> {
+    for (const [name, load] of this.#loads) {
+      await load.stop();
+      expect(await load.lost(), name).toEqual([]);
+    }
     const reads = [...this.expected.keys()].map(
       async (key) => [key, (await this.client.get(key)).text()] as const,
     );
     expect(new Map(await Promise.all(reads))).toEqual(this.expected);
+    return [...this.#loads].map(([name, load]) => `${name}: ${load.operations} calls`).join(', ');
   }
 
   /** Writes small and large values, and deletes some. Unlike the load, nothing overwrites a loss. */

@@ -11,6 +11,7 @@ const EASED_PAUSE_MS = 100;
  */
 export class QuorumLoad {
   readonly #client: KvClient;
+  readonly #prefix: string;
   readonly #acknowledged = new Map<string, number>();
   readonly #loops: Promise<unknown>;
   readonly #milestones: { readonly at: number; readonly reached: () => void }[] = [];
@@ -19,8 +20,9 @@ export class QuorumLoad {
   #stopped = false;
   #isEased = false;
 
-  constructor(client: KvClient, inFlight: number) {
+  constructor(client: KvClient, inFlight: number, prefix = 'load') {
     this.#client = client;
+    this.#prefix = prefix;
     this.#perLoop = Array.from({ length: inFlight }, () => 0);
     this.#loops = Promise.all(Array.from({ length: inFlight }, (_, i) => this.#loop(i)));
     // `more` and `stop` report the failure when they are called.
@@ -75,7 +77,7 @@ export class QuorumLoad {
   async #loop(index: number): Promise<void> {
     for (let i = 0; !this.#stopped; i++) {
       if (this.#isEased) await sleep(EASED_PAUSE_MS);
-      const key = `load-${index}-${i % KEYS_PER_LOOP}`;
+      const key = `${this.#prefix}-${index}-${i % KEYS_PER_LOOP}`;
       await this.#client.put(utf8Encode(key), utf8Encode(`${i}`), { level: 'quorum' });
       this.#acknowledged.set(key, i);
       this.#count(index);

@@ -131,14 +131,11 @@ export interface Hello {
   /** Newest supported metadata format. */
   readonly format: number;
   /** History of the node's metadata log. Absent if it has no log. */
-  readonly history?:
-    | History
-    | undefined;
-  /** Absent before release 0.4.0. */
+  readonly history?: History | undefined;
   readonly lineage?:
     | Lineage
     | undefined;
-  /** For a receiver whose log does not list the sender yet. Absent before release 0.5.0. */
+  /** For a receiver whose log does not list the sender yet. */
   readonly address?:
     | PeerAddress
     | undefined;
@@ -181,7 +178,7 @@ export interface History {
   readonly epoch: number;
   /** Oldest first. */
   readonly recoveries: readonly Recovery[];
-  /** Id of the log entry of `epoch`. Absent after a snapshot, and before release 0.5.0. */
+  /** Id of the log entry of `epoch`. Absent after a snapshot. */
   readonly entryId?: string | undefined;
 }
 
@@ -246,7 +243,7 @@ export interface DataOp {
   readonly needsOne?:
     | boolean
     | undefined;
-  /** For an assign: the exact expiry, in Unix milliseconds. Release 0.5.0 uses the write's TTL instead. */
+  /** For an assign: the exact expiry, in Unix milliseconds. */
   readonly expiresAtMs?:
     | number
     | undefined;
@@ -332,8 +329,8 @@ export interface EndpointDigest {
   /** Highest known version for the endpoint, including its heartbeat. */
   readonly version: number;
   /**
-   * Identifies the endpoint's nonce and facts. A receiver that has the same ones takes `version` as
-   * a heartbeat. Releases before 0.6.0 ignore it, and request a delta.
+   * Identifies the endpoint's nonce and facts. A receiver that has the same ones takes `version` as a
+   * heartbeat.
    */
   readonly factsTag?: number | undefined;
 }
@@ -449,11 +446,11 @@ export interface AdminCall {
   readonly method: string;
   readonly request: Uint8Array;
   readonly order: boolean;
-  /** The client whose rights apply. Absent from older nodes, and for a node's own calls. */
+  /** The client whose rights apply. Absent for a node's own calls. */
   readonly by?:
     | Author
     | undefined;
-  /** Absent for an anonymous client, and from older nodes. */
+  /** Absent for an anonymous client. */
   readonly login?:
     | VerifiedLogin
     | undefined;
@@ -540,11 +537,11 @@ export interface Join {
 }
 
 export interface ReportRequest {
-  /** Asks for a brief report. Releases before 0.3.0 ignore it. */
+  /** Asks for a brief report. */
   readonly brief?:
     | BriefRequest
     | undefined;
-  /** Asks for MeasuredWindows instead of a report. Releases before 0.6.0 ignore it. */
+  /** Asks for MeasuredWindows instead of a report. */
   readonly latency: readonly LatencyWindow[];
 }
 
@@ -619,10 +616,7 @@ export interface Report {
    * The liveness of each member, packed as in kv.v1.ObserverGroup. If the two nodes have different
    * members it is absent, and a brief report lists every peer that is not up.
    */
-  readonly liveness?:
-    | Uint8Array
-    | undefined;
-  /** Absent before release 0.3.0. */
+  readonly liveness?: Uint8Array | undefined;
   readonly brokenLinks: readonly ReportedLinks[];
   readonly routers: readonly RememberedRouter[];
 }
@@ -966,7 +960,7 @@ export interface RepairList {
   readonly range:
     | KeyBounds
     | undefined;
-  /** Further slots to list from their start. Releases up to 0.3.0 ignore them. */
+  /** Further slots to list from their start. */
   readonly more: readonly FurtherSlot[];
 }
 
@@ -1080,7 +1074,7 @@ export interface RepairScan {
     | undefined;
   /** The page ends after the record that reaches this size. */
   readonly pageBytes: number;
-  /** Asks for a pass over the source's log instead. `runs` is then empty, so an older node returns nothing. */
+  /** Asks for a pass over the source's log instead. `runs` is then empty. */
   readonly log: LogScan | undefined;
 }
 
@@ -1132,8 +1126,8 @@ export interface ScanPage {
   /** The replica may stop after this many live records. */
   readonly limit: number;
   /**
-   * With `values`: the slots in which heads are enough, also of sibling sets. The page still ends
-   * where a page of values would. A replica before 0.5.0 sends the values.
+   * With `values`: the slots in which heads are enough, also of sibling sets. The page still ends where a
+   * page of values would.
    */
   readonly digestRuns: readonly Slots[];
 }
