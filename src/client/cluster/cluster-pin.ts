@@ -12,6 +12,7 @@ export interface ClusterPinParts {
   readonly connect: (endpoint: Endpoint) => ClientConnection;
   /** Connections to all known nodes, best first. */
   readonly known: () => readonly ClientConnection[];
+  readonly hasOperated: () => boolean;
 }
 
 interface ChooseOptions {
@@ -36,7 +37,8 @@ const SEEN_MAX = 4_096;
  *
  * A client with several endpoints polls them before its first call. It follows their majority and
  * warns about the others, and fails if there is no majority. It switches clusters only when every
- * known node reports the same new cluster, for example after a test cluster is recreated.
+ * known node reports the same new cluster, for example after a test cluster is recreated. After its
+ * first operation that takes two nodes, because one may merely have taken a dead node's address.
  */
 export class ClusterPin {
   readonly #parts: ClusterPinParts;
@@ -320,9 +322,13 @@ export class ClusterPin {
     const nowMs = this.#parts.options.clock.monotonicMs();
     if (this.#isFixed || nowMs - this.#movedMs < RETRY_MS) return;
     this.#movedMs = nowMs;
-    for (const connection of this.#parts.known())
-      if ((await describe(connection, LIMITS.silentNodeProbeMs))?.clusterId !== clusterId) return;
-    this.#clusterId = clusterId;
+    const nodeIds = new Set<string>();
+    for (const connection of this.#parts.known()) {
+      const view = await describe(connection, LIMITS.silentNodeProbeMs);
+      if (view?.clusterId !== clusterId) return;
+      nodeIds.add(view.nodeId);
+    }
+    if (nodeIds.size > 1 || !this.#parts.hasOperated()) this.#clusterId = clusterId;
   }
 }
 

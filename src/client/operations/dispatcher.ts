@@ -94,6 +94,7 @@ export class Dispatcher {
       options,
       connect: (endpoint) => this.#connections.to(endpoint),
       known: () => (this.calls.isClosed ? [] : allRoutes(ANYWHERE, this.context.sources)),
+      hasOperated: () => this.#operations > 0,
     });
     this.#connections = new Connections(options.transport, options.clock, this.pin);
     this.ranking = new NodeRanking(options.clock, this.#connections);
