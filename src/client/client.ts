@@ -282,7 +282,13 @@ export class KvClient {
   async ready(options?: never): Promise<void> {
     refuseOptions(options);
     await this.#calls.run(() => this.#nodes.reachAny(this.#options.endpoints, this.#timeoutMs));
-    await this.#dispatcher.context.rack?.start();
+    const { ring, context } = this.#dispatcher;
+    if (this.#options.dc !== undefined) {
+      await this.#calls.run(() => ring.known(this.#timeoutMs));
+      const refusal = ring.dcRefusal('dc');
+      if (refusal !== undefined) throw refusal;
+    }
+    await context.rack?.start();
   }
 
   /** @internal */

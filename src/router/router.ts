@@ -412,7 +412,7 @@ export class Router {
       const problem = refusedByNodes?.(isSilent ? result : undefined);
       if (problem !== undefined || isSilent) this.#setProblem(problem ?? result);
     } else {
-      const problem = refusedByNodes?.() ?? this.#dcProblem();
+      const problem = refusedByNodes?.() ?? this.dispatcher.ring.dcRefusal('--dc');
       this.#heardMs = this.#heartbeatMs = nowMs;
       this.#failures = 0;
       this.#targetMs = result.latencyTargetMs ?? this.#targetMs;
@@ -431,14 +431,6 @@ export class Router {
     const requests = this.#unreported.splice(0);
     const slow = requests.length === 0 ? undefined : { requests, targetMs: this.#targetMs };
     return report && { ...report, slow, state: this.isDraining ? 'draining' : 'up' };
-  }
-
-  #dcProblem(): KvError | undefined {
-    const { map, dc = '' } = this.dispatcher.ring;
-    const dcs = new Set(map?.nodes.map((node) => node.dc));
-    if (dcs.has(dc)) return undefined;
-    const message = `the cluster has no node in data centre ${dc}; set --dc to one of ${[...dcs].join(', ')}`;
-    return new KvError('KV_CONFIG_INVALID', message);
   }
 
   /** Logs one line for each new kind of problem, and one when it ends. */

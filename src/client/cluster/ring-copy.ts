@@ -120,6 +120,15 @@ export class RingCopy {
     await this.#parts.retryLoop.repeat((leftMs) => this.#fetched(leftMs), timeoutMs);
   }
 
+  /** Returns an error if the ring has no node in the client's data centre. `option` names its setting. */
+  dcRefusal(option: string): KvError | undefined {
+    const dcs = new Set(this.#map?.nodes.map((node) => node.dc));
+    const dc = this.#dc ?? '';
+    if (dcs.has(dc)) return undefined;
+    const message = `the cluster has no node in data centre ${dc}; set ${option} to one of ${[...dcs].join(', ')}`;
+    return new KvError('KV_CONFIG_INVALID', message);
+  }
+
   async #fetched(timeoutMs: number): Promise<void> {
     if (this.#map !== undefined) return;
     this.renew();

@@ -84,7 +84,7 @@ const CONNECT_OPTIONS: OptionChecks<ConnectOptions> = {
  *
  * @throws KvError KV_UNREACHABLE, with a reason per address, if no node replies within `timeoutMs`
  * (5 s); KV_TLS_FAILED; KV_CLUSTER_MISMATCH if the endpoints belong to different clusters and none
- * has a majority; the node's error if it refuses the login
+ * has a majority; KV_CONFIG_INVALID for an unknown `dc`; the node's error if it refuses the login
  */
 export async function connect(
   to?: Endpoints | ConnectOptions,
@@ -125,7 +125,8 @@ export async function connect(
     client.close();
     if (!(error instanceof KvError)) throw error;
     // A node that refused the connection did respond, and its error says what to do.
-    if (isRefusal(error) || error.code === 'KV_CLUSTER_MISMATCH') throw error;
+    if (isRefusal(error) || ['KV_CLUSTER_MISMATCH', 'KV_CONFIG_INVALID'].includes(error.code))
+      throw error;
     const { code, hints } = error;
     throw new KvError(code, `no node responded: ${error.message}; ${advice}`, {
       hints,

@@ -128,6 +128,16 @@ describe('a client of a cluster with two data centres', () => {
     expect(await nodes.end(nodes.client.put(key, key))).toMatchObject({ kind: 'written' });
   });
 
+  it('is not ready with a data centre that the cluster lacks', async () => {
+    const wrong = clientOf(acknowledged, { dc: 'north' });
+    expect(await wrong.end(wrong.client.ready())).toMatchObject({
+      code: 'KV_CONFIG_INVALID',
+      message: expect.stringMatching(/north.*east, west/) as string,
+    });
+    const right = clientOf(acknowledged, { dc: 'west' });
+    expect(await right.end(right.client.ready())).toBeUndefined();
+  });
+
   it('also stays local with routing any', async () => {
     const nodes = clientOf(refusedBy(['east1']), { routing: 'any' });
     expect(await writeRequests(nodes, { level: 'local-quorum' })).toEqual(['east1']);
