@@ -41,8 +41,8 @@ def run(kv):
 def parse_arguments():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("endpoints", nargs="+", metavar="HOST:PORT", help="nodes to try")
-    parser.add_argument("--ca", required=True, help="the authority's certificate")
-    login = parser.add_mutually_exclusive_group(required=True)
+    parser.add_argument("--ca", help="connect with TLS, trusting this authority's certificate")
+    login = parser.add_mutually_exclusive_group()
     login.add_argument("--cert", help="log in with NAME.crt, and NAME.key beside it")
     login.add_argument("--user", help="log in with the password in KV_PASSWORD")
     parser.add_argument("--namespace", default="accounts", help="a namespace in serial mode")

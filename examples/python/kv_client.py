@@ -55,16 +55,21 @@ class OutcomeUnknown(KvError):
 class Client:
     """Reads and writes the keys of one namespace. Keys and values are bytes.
 
-    Log in with `cert` and `key`, or with `user` and `password`. `timeout` limits each operation
-    with its retries, in seconds.
+    A secure cluster needs `ca`, and a login with `cert` and `key` or with `user` and `password`.
+    `timeout` limits each operation with its retries, in seconds.
     """
 
-    def __init__(self, endpoints, *, ca, cert=None, key=None, user=None, password=None,
+    def __init__(self, endpoints, *, ca=None, cert=None, key=None, user=None, password=None,
                  namespace="default", timeout=10.0):
-        files = [path and Path(path).read_bytes() for path in (ca, key, cert)]
-        credentials = grpc.ssl_channel_credentials(*files)
-        self._nodes = [(address, grpc.secure_channel(address, credentials, CHANNEL_OPTIONS))
-                       for address in endpoints]
+        if ca is not None:
+            files = [path and Path(path).read_bytes() for path in (ca, key, cert)]
+            credentials = grpc.ssl_channel_credentials(*files)
+            channels = [grpc.secure_channel(one, credentials, CHANNEL_OPTIONS) for one in endpoints]
+        elif cert is None and user is None:
+            channels = [grpc.insecure_channel(one, CHANNEL_OPTIONS) for one in endpoints]
+        else:
+            raise KvError("KV_USAGE", "a login is sent only over TLS: give the authority as ca")
+        self._nodes = list(zip(endpoints, channels))
         self._headers = []
         if user is not None:
             login = base64.b64encode(f"{user}:{password}".encode()).decode()

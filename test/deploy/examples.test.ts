@@ -19,12 +19,13 @@ const OUTPUT = /^```text\n(.*?)^```$/ms.exec(textOf('docs/coding/grpc.md'))?.[1]
 const stage = new Stage();
 let network: Network | undefined;
 let quickStart: string;
+let withTls: string;
 
 function shell(script: string): StagedProcess {
   if (network === undefined) throw new Error('there is no network');
   const env = {
     PATH: `${stage.dir}/bin:${VENV_BIN}:${process.env['PATH'] ?? ''}`,
-    XDG_STATE_HOME: join(stage.dir, '.local/state'),
+    XDG_STATE_HOME: join(stage.dir, 'kv-secure'),
     PYTHONPATH: 'examples/python',
     PIP_DISABLE_PIP_VERSION_CHECK: '1',
   };
@@ -45,7 +46,10 @@ beforeAll(async () => {
   for (const path of ['proto', 'examples'])
     cpSync(join(ROOT, path), join(stage.dir, path), { recursive: true });
   cpSync(join(ROOT, 'test/deploy/client_cases.py'), join(stage.dir, 'client_cases.py'));
-  quickStart = await outputOf(shell(commandsOf('docs/coding/grpc.md#quick-start')));
+  const plain = 'export XDG_STATE_HOME=~/.local/state';
+  const commands = commandsOf('docs/coding/grpc.md#quick-start');
+  quickStart = await outputOf(shell(`${plain}\nkv dev up\n${commands}`));
+  withTls = await outputOf(shell(`${plain}\n${commandsOf('docs/coding/grpc.md#tls-and-logins')}`));
 });
 
 afterAll(async () => {
@@ -56,6 +60,7 @@ afterAll(async () => {
 describe('the Python example', () => {
   it('prints what the quick start shows', () => {
     expect(quickStart.slice(-OUTPUT.length)).toBe(OUTPUT);
+    expect(withTls.slice(-OUTPUT.length)).toBe(OUTPUT);
   });
 
   it('logs in with a password, and passes over a node that is down', async () => {

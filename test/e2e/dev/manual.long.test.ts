@@ -37,6 +37,7 @@ const NOT_RUN: Readonly<Record<string, string>> = {
   'docs/operating/monitoring.md#choosing-a-load': 'takes minutes; bench.test.ts runs short loads',
   'docs/coding/consistency.md#locks': 'needs jq',
   'docs/coding/grpc.md#quick-start': 'test/deploy runs it',
+  'docs/coding/grpc.md#tls-and-logins': 'test/deploy runs it',
   'docs/coding/grpc.md#go': 'test/deploy runs it',
   'docs/coding/grpc.md#java': 'test/deploy runs it',
   'docs/reference/installation.md': 'install.test.ts installs kv in these ways',
