@@ -35,6 +35,8 @@ async function withKey(): Promise<BootedCluster> {
 async function loseDisk(cluster: BootedCluster): Promise<BootedCluster> {
   cluster.kill('n1');
   cluster.addMachine('n1', new MemoryDisk());
+  // Otherwise the node would stop as soon as its former peers call.
+  cluster.startOptions = { ...cluster.startOptions, trust: ['init'] };
   await cluster.start('n1', { kind: 'init', clusterName: 'sim', settings: DEFAULT_SETTINGS });
   return cluster;
 }
