@@ -179,7 +179,7 @@ export const NODE_SETTINGS = [
     value: 'text',
     helpValue: 'SIZE',
     fallback: '512MiB',
-    help: 'reject writes when free disk space falls below this; 0 disables; the default is lower on a small volume',
+    help: 'reject writes when free disk space falls below this; 0 disables; the default is lower on a small volume, and up to 1GiB on a large one',
   },
   {
     name: 'memory',
