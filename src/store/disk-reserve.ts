@@ -75,7 +75,7 @@ export class DiskReserve {
         name: 'kv_disk_full',
         help: '1 while records are rejected because the disk is nearly full.',
       },
-      () => Number(this.#isFull()),
+      () => Number(this.fullness() !== undefined),
     );
   }
 
@@ -115,7 +115,7 @@ export class DiskReserve {
 
   /** Admits `bytes` for a use, or counts the rejection and returns KV_DISK_FULL. */
   refuse(use: SpaceUse = 'write', bytes = 0): KvError | undefined {
-    if (this.#isFull() && (use === 'write' || !this.#hasRoom(use))) {
+    if ((this.#isLow || this.#shortage !== undefined) && (use === 'write' || !this.#hasRoom(use))) {
       this.#refusals.inc();
       return this.fullness();
     }
@@ -130,10 +130,6 @@ export class DiskReserve {
   track(pinned: Pick<PinnedSpaceWatch, 'refresh' | 'backupBytes'>): void {
     this.#pinned = pinned;
     void pinned.refresh();
-  }
-
-  #isFull(): boolean {
-    return this.#isLow || this.#shortage !== undefined;
   }
 
   #hasRoom(use: 'move' | 'delete'): boolean {
