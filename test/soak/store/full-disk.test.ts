@@ -1,5 +1,6 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { MIB, PATIENCE } from '../../support/full-disk/full-node.js';
+import { checkPurgeBesideFull } from '../../support/full-disk/purge-beside-full.js';
 import { SmallCluster } from '../../support/full-disk/small-cluster.js';
 import { checkWayOut, SHAPES, WAYS } from '../../support/full-disk/ways-out.js';
 
@@ -53,4 +54,11 @@ describe('plain puts fill', { timeout: 1_200_000 }, () => {
       await cluster.checkReadsAndDeletes();
     },
   );
+});
+
+describe('all owners purge although a full one misses writes', { timeout: 1_200_000 }, () => {
+  it.each(['lww', 'serial', 'siblings'] as const)('in %s mode', async (mode) => {
+    const purgedMs = await checkPurgeBesideFull(mode);
+    process.stdout.write(`a full owner, ${mode}: ${Math.round(purgedMs)} ms\n`);
+  });
 });
