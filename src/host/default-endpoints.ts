@@ -1,7 +1,7 @@
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { createConnection } from 'node:net';
 import { join } from 'node:path';
-import { KvError } from '../core/errors.js';
+import { badUsage } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import type { EndpointCluster } from '../core/views/describe-views.js';
 import { formatAddress } from '../stdx/address.js';
@@ -41,7 +41,7 @@ export async function startsBesideNode(dir: string, usual = USUAL_ENDPOINT): Pro
 /**
  * Refuses to choose if another cluster has appeared at the usual address while the local cluster was
  * the default, because the caller may mean either. That also holds while the newcomer is down.
- * @throws KvError KV_CLUSTER_MISMATCH
+ * @throws KvError KV_USAGE
  */
 export async function refuseTwoDefaults(
   env: Variables,
@@ -61,8 +61,7 @@ export async function refuseTwoDefaults(
     else writeFileSync(file, '');
   }
   if (!existsSync(file)) return;
-  throw new KvError(
-    'KV_CLUSTER_MISMATCH',
+  throw badUsage(
     `two clusters could be meant: one that has appeared at ${address}, and the local one at ${state.nodes[0]?.listen}; name one, for example in KV_ENDPOINTS, or stop the local one with kv dev down`,
   );
 }

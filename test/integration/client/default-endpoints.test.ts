@@ -12,7 +12,7 @@ import {
 import { formatAddress } from '../../../src/stdx/address.js';
 
 const LOCAL = { host: '127.0.0.1', port: 7401 };
-const MISMATCH = { code: 'KV_CLUSTER_MISMATCH' };
+const REFUSAL = { code: 'KV_USAGE' };
 
 /** A state directory, and a listener on a free port that stands for the usual address. */
 async function machine() {
@@ -66,9 +66,9 @@ it.each(['real', undefined])(
   async (clusterId) => {
     const { record, startLocal, stopNode, choose } = await machine();
     record(false);
-    await expect(choose(clusterId)).rejects.toMatchObject(MISMATCH);
+    await expect(choose(clusterId)).rejects.toMatchObject(REFUSAL);
     await stopNode();
-    await expect(choose()).rejects.toMatchObject(MISMATCH);
+    await expect(choose()).rejects.toMatchObject(REFUSAL);
     await startLocal();
     expect(await choose()).toEqual([LOCAL.port]);
   },
@@ -77,6 +77,6 @@ it.each(['real', undefined])(
 it('a later node that joins the local cluster leaves that the default', async () => {
   const { record, choose } = await machine();
   record(false);
-  await expect(choose()).rejects.toMatchObject(MISMATCH);
+  await expect(choose()).rejects.toMatchObject(REFUSAL);
   expect(await choose('local')).toEqual([LOCAL.port]);
 });
