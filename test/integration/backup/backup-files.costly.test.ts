@@ -254,6 +254,7 @@ it('closes a folder that was open to other accounts', async () => {
 
 it('creates no directory for copies inside a mount point without its mount', async () => {
   mkdirSync(join(root, 'nfs'));
+  chmodSync(join(root, 'nfs'), 0o755);
   place = { ...place, dir: join(root, 'nfs', 'kv') };
   await expect(store(manifestOf(1, [1]))).rejects.toThrow('nothing is mounted');
   expect(readdirSync(join(root, 'nfs'))).toEqual([]);

@@ -3,6 +3,7 @@ import { dirname, join, relative, sep } from 'node:path';
 import { KvError } from '../../../core/errors.js';
 import type { Clock } from '../../../env/clock.js';
 import { pause } from '../../../env/pause.js';
+import { isOpenToOthers } from '../../../host/directories.js';
 import { writeViaDraft } from '../../../host/draft-file.js';
 import { unlessMissing } from '../../../host/file-errors.js';
 
@@ -35,7 +36,7 @@ export async function checkMount(dir: string, dataDir: string): Promise<void> {
 
 /**
  * Refuses to create a directory inside an empty one on the data disk or the system's disk, because
- * that is how a mount point looks without its mount.
+ * that is how a mount point looks without its mount. A private one, as from `mktemp -d`, is none.
  * @throws KvError KV_IO_FAILED, or a system error
  */
 export async function refuseBareMountPoint(
@@ -44,6 +45,7 @@ export async function refuseBareMountPoint(
 ): Promise<void> {
   if ((await unlessMissing(stat(dir))) !== undefined) return;
   const parent = await nearestExisting(dir);
+  if (!(await isOpenToOthers(parent))) return;
   const local = await Promise.all([dataDir, sep].map(deviceOf));
   const isEmpty = async (): Promise<boolean> => (await readdir(parent)).length === 0;
   if (!local.includes(await deviceOf(parent)) || !(await isEmpty())) return;
