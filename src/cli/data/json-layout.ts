@@ -77,14 +77,16 @@ export async function findWrapper(input: Input, search: RowSearch): Promise<Wrap
   if (search.rows !== undefined) return wrapperAt(parsePath(search.rows));
   if (search.entries === true || !significant(head).startsWith('{')) return undefined;
   if (ENVELOPE.test(head)) return wrapperAt(ENVELOPE_PATH);
-  const path = await detectPath(input, search);
-  if (path === undefined) return undefined;
+  const found = await detectArray(input, search);
+  if (found === undefined) return undefined;
+  const { path, sample } = found;
+  const hasRecords = search.keys === undefined && namesIn(sample).includes('key');
   const array = `the array ${quoted(formatPath(path))}`;
   const doubt = (problem: string): never => {
     throw new RowError(`${array} seems to hold the rows, but ${problem}: name them with --rows`);
   };
   // Records take no field from around them. An export of etcd has its own checks.
-  if (search.keys === undefined && (search.isBatch === true || formatPath(path) !== 'kvs'))
+  if (search.isBatch === true || (hasRecords && formatPath(path) !== 'kvs'))
     return {
       onField: (name) => {
         if (name !== path[0] && search.ignoredFields?.includes(name) !== true)
@@ -111,7 +113,7 @@ function wrapperAt(path: Path): Wrapper {
 }
 
 /** Objects that have the key columns are rows. Otherwise, the one array whose elements have them. */
-async function detectPath(input: Input, search: RowSearch): Promise<Path | undefined> {
+async function detectArray(input: Input, search: RowSearch): Promise<Candidate | undefined> {
   const { format, keys, isBatch = false } = search;
   const fits = (sample: readonly Fields[]): boolean => {
     const columns = namesIn(sample);
@@ -127,31 +129,31 @@ async function detectPath(input: Input, search: RowSearch): Promise<Path | undef
   const hasRoot = (roots ?? ['key', 'value', 'siblings']).some(
     (root) => findColumn(root, names) !== undefined,
   );
-  const fitting = arrays.filter(({ sample }) => fits(sample)).map(({ path }) => path);
-  const [path, otherPath] = fitting;
-  if (arrays.length === 0 || (hasRoot && (keys === undefined || path === undefined)))
+  const fitting = arrays.filter(({ sample }) => fits(sample));
+  const [fit, otherFit] = fitting;
+  if (arrays.length === 0 || (hasRoot && (keys === undefined || fit === undefined)))
     return undefined;
   const { rows } = isBatch ? first : await firstObjects(input, format, SAMPLE_ROWS);
   const objects = rows.flatMap((row) => unlessInvalid(() => new JsonFields(row.text)) ?? []);
   const isAlone = rows.length <= 1 && !isBatch;
   if (fits(objects) || (hasRoot && rows.length > 0 && objects.length === 0)) {
-    if (isAlone && path !== undefined)
+    if (isAlone && fit !== undefined)
       throw invalidInput(
-        `${input.name} has the key in two places: pass --rows ${quoted(formatPath(path))} for the elements of that array, or --rows . for the whole object`,
+        `${input.name} has the key in two places: pass --rows ${quoted(formatPath(fit.path))} for the elements of that array, or --rows . for the whole object`,
       );
     return undefined;
   }
-  if (otherPath !== undefined) {
+  if (otherFit !== undefined) {
     const advice = isBatch ? 'keep only one' : 'choose one with --rows';
     throw invalidInput(
-      `${input.name} has rows in several arrays, ${listColumns(fitting.map(formatPath))}: ${advice}`,
+      `${input.name} has rows in several arrays, ${listColumns(fitting.map(({ path }) => formatPath(path)))}: ${advice}`,
     );
   }
   const [only, other] = arrays;
-  if (path !== undefined || only === undefined || other !== undefined) return path;
+  if (fit !== undefined || only === undefined || other !== undefined) return fit;
   // The fields of the elements explain an unknown column better than the wrapper's do.
   const isRows = only.isEmpty ? names.length === 1 : isAlone && only.sample.length > 0;
-  return isRows ? only.path : undefined;
+  return isRows ? only : undefined;
 }
 
 /** Reads the first top-level objects. `text` is the first of them, as far as a row may reach. */

@@ -96,7 +96,8 @@ describe('siblings mode', () => {
       expect(await kv(`siblings resolve c -n carts ${choice}`)).toMatchObject({ code: 2 });
     expect(await texts('c', carts)).toHaveLength(2);
 
-    await kv(`siblings resolve c -n carts --keep 1 --causal-context ${toHex(read.context ?? stale)}`);
+    const seen = `--causal-context ${toHex(read.context ?? stale)}`;
+    expect(await kv(`siblings resolve c -n carts --keep 1 ${seen}`)).toMatchObject({ code: 0 });
     expect(await texts('c', carts)).toEqual(['milk']);
     await kv('delete c -n carts');
     expect(await texts('c', carts)).toEqual([]);
