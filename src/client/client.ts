@@ -33,7 +33,7 @@ import { transactionOf, type TransactionInput } from './input/transaction-input.
 import type { Merge } from './merges.js';
 import { ConflictQueues } from './operations/conflict-queues.js';
 import { Dispatcher, type ClientStats } from './operations/dispatcher.js';
-import { entriesOf, keysOf, runMany, type GivenKey } from './operations/many-keys.js';
+import { entriesOf, forBulkCall, keysOf, runMany, type GivenKey } from './operations/many-keys.js';
 import type { OpenCalls } from './operations/open-calls.js';
 import {
   CLIENT_OPTIONS,
@@ -231,7 +231,8 @@ export class KvClient {
   ): Promise<readonly GetResult[]> {
     const list = keysOf(keys);
     checkOptions<GetOptions>(options, GET_OPTIONS);
-    return await this.#many(list, (key) => this.get(key, options));
+    const each = forBulkCall(options);
+    return await this.#many(list, (key) => this.get(key, each));
   }
 
   /**
@@ -244,7 +245,8 @@ export class KvClient {
   ): Promise<readonly WriteResult[]> {
     const { keys, values } = entriesOf(entries);
     checkOptions<ValueOptions>(options, VALUE_OPTIONS);
-    return await this.#many(keys, (key, i) => this.put(key, values[i]!, options));
+    const each = forBulkCall(options);
+    return await this.#many(keys, (key, i) => this.put(key, values[i]!, each));
   }
 
   /** Deletes many keys. @throws KvManyError if any key fails; the others are deleted */
@@ -254,7 +256,8 @@ export class KvClient {
   ): Promise<readonly WriteResult[]> {
     const list = keysOf(keys);
     checkOptions<ReadOptions>(options, READ_OPTIONS);
-    return await this.#many(list, (key) => this.delete(key, options));
+    const each = forBulkCall(options);
+    return await this.#many(list, (key) => this.delete(key, each));
   }
 
   /**

@@ -40,6 +40,8 @@ export class WindowPlace {
   readonly requestBytes: number;
   readonly timeoutMs: number;
   readonly awaitsValue: boolean;
+  /** Whether it is one key of a call on many. */
+  readonly isBulk: boolean;
   /** Undefined once the operation has finished. */
   operation: Sendable | undefined;
   state: 'new' | 'queued' | 'sent' = 'new';
@@ -52,12 +54,14 @@ export class WindowPlace {
       readonly requestBytes: number;
       readonly timeoutMs: number;
       readonly awaitsValue: boolean;
+      readonly isBulk?: boolean | undefined;
     },
   ) {
     this.operation = operation;
     this.requestBytes = about.requestBytes;
     this.timeoutMs = about.timeoutMs;
     this.awaitsValue = about.awaitsValue;
+    this.isBulk = about.isBulk === true;
   }
 }
 
@@ -82,14 +86,21 @@ const QUEUE: QueueBounds = {
  * Limits a client's in-flight operations and queues the rest in FIFO order. The window adapts to
  * what the nodes and network can handle within the timeouts. It doubles with each round of fast
  * replies, and halves when replies are slow or a node is overloaded.
+ *
+ * Single calls pass the keys of a bulk call that wait for room, and may take half of the window for that.
  */
 export class OperationWindow {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   readonly #limits: QueueBounds;
   readonly #queue = new FifoQueue<WindowPlace>();
+  /** The single calls in `#queue` that came after a waiting key of a bulk call. */
+  readonly #passing = new FifoQueue<WindowPlace>();
+  #queuedBulk = 0;
   #queuedBytes = 0;
   #limitBytes: number;
   #usedBytes = 0;
+  /** The part of `#usedBytes` that single calls have. */
+  #singleBytes = 0;
   /** Estimated size of the values that reads return. */
   #replyBytes = 0;
   #shrunkMs = Number.NEGATIVE_INFINITY;
@@ -127,6 +138,8 @@ export class OperationWindow {
     place.sinceMs = this.#clock.monotonicMs();
     this.#queuedBytes += place.requestBytes;
     this.#queue.push(place);
+    if (place.isBulk) this.#queuedBulk += 1;
+    else if (this.#queuedBulk > 0) this.#passing.push(place);
     if (this.#scheduled) return;
     this.#scheduled = true;
     void Promise.resolve().then(() => {
@@ -148,6 +161,7 @@ export class OperationWindow {
     if (place.state === 'queued') this.#queuedBytes -= place.requestBytes;
     if (place.state !== 'sent') return;
     this.#usedBytes -= place.costBytes;
+    if (!place.isBulk) this.#singleBytes -= place.costBytes;
     this.#advance();
   }
 
@@ -175,7 +189,7 @@ export class OperationWindow {
   /** Rejects all queued operations. */
   close(error: KvError): void {
     for (let place = this.#queue.shift(); place !== undefined; place = this.#queue.shift())
-      place.operation?.refuse(error);
+      waitingOf(place)?.refuse(error);
   }
 
   /** Sends queued operations while the window has room. */
@@ -184,9 +198,18 @@ export class OperationWindow {
     if (this.#advancing) return;
     this.#advancing = true;
     for (let next = this.#queue.peek(); next !== undefined; next = this.#queue.peek()) {
-      if (next.operation !== undefined && !this.#hasRoomFor(next)) break;
+      const operation = waitingOf(next);
+      if (operation !== undefined && !this.#fits(next, this.#usedBytes, this.#limitBytes)) break;
       this.#queue.shift();
-      if (next.operation !== undefined) this.#send(next, next.operation);
+      if (next.isBulk) this.#queuedBulk -= 1;
+      if (operation !== undefined) this.#send(next, operation);
+    }
+    for (let next = this.#passing.peek(); next !== undefined; next = this.#passing.peek()) {
+      const operation = waitingOf(next);
+      if (operation !== undefined && !this.#fits(next, this.#singleBytes, this.#limitBytes / 2))
+        break;
+      this.#passing.shift();
+      if (operation !== undefined) this.#send(next, operation);
     }
     this.#advancing = false;
   }
@@ -203,11 +226,12 @@ export class OperationWindow {
     place.sinceMs = nowMs;
     place.costBytes = this.#costOf(place);
     this.#usedBytes += place.costBytes;
+    if (!place.isBulk) this.#singleBytes += place.costBytes;
     operation.begin();
   }
 
-  #hasRoomFor(place: WindowPlace): boolean {
-    return this.#usedBytes === 0 || this.#usedBytes + this.#costOf(place) <= this.#limitBytes;
+  #fits(place: WindowPlace, usedBytes: number, limitBytes: number): boolean {
+    return usedBytes === 0 || usedBytes + this.#costOf(place) <= limitBytes;
   }
 
   /** A whole number, so that `#usedBytes` returns to exactly 0. Otherwise a large read would wait for ever. */
@@ -242,6 +266,11 @@ export class OperationWindow {
       `the client queue is full: ${size} operations, ${formatSize(this.#queuedBytes)}; await some before starting more`,
     );
   }
+}
+
+/** Returns the operation unless it has ended, or has been sent from the other queue. */
+function waitingOf({ state, operation }: WindowPlace): Sendable | undefined {
+  return state === 'queued' ? operation : undefined;
 }
 
 function notSent(silentMs: number, timeoutMs: number): KvError {

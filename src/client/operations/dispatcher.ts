@@ -29,6 +29,7 @@ import {
 import type { ClientConnection } from '../transport.js';
 import { addResultTexts } from '../versions.js';
 import { LimitGates } from './limit-gates.js';
+import { isOfBulkCall } from './many-keys.js';
 import { clientClosed, OpenCalls } from './open-calls.js';
 import type { OperationCall, OperationContext, OperationStats } from './operation-context.js';
 import { runOperation } from './operation.js';
@@ -47,12 +48,14 @@ class Call implements OperationCall {
   readonly timeoutMs: number;
   readonly start: number;
   readonly signal: AbortSignal | undefined;
+  readonly isBulk: boolean | undefined;
 
-  constructor({ request, timeoutMs, start, signal }: OperationCall) {
+  constructor({ request, timeoutMs, start, signal, isBulk }: OperationCall) {
     this.request = request;
     this.timeoutMs = timeoutMs;
     this.start = start;
     this.signal = signal;
+    this.isBulk = isBulk;
   }
 }
 
@@ -144,7 +147,13 @@ export class Dispatcher {
       }
       const { rack } = this.context;
       if (rack?.isStarted === false) await rack.start(request);
-      const call = new Call({ request, timeoutMs, start, signal: options.signal });
+      const call = new Call({
+        request,
+        timeoutMs,
+        start,
+        signal: options.signal,
+        isBulk: isOfBulkCall(options),
+      });
       const end = await new Promise<ClientResult | KvError>((resolve) => {
         this.send(call, resolve);
       });

@@ -61,6 +61,19 @@ function hasShortKey({ key }: KeyFailure): boolean {
   return (typeof key === 'string' ? key.length : key.byteLength) <= LOGGED_KEY_BYTES;
 }
 
+const bulkOptions = new WeakSet<object>();
+
+/** Returns a copy of a call's options, by which the dispatcher recognises each of its keys. */
+export function forBulkCall<Options extends object>(options: Options): Options {
+  const marked = { ...options };
+  bulkOptions.add(marked);
+  return marked;
+}
+
+export function isOfBulkCall(options: object): boolean {
+  return bulkOptions.has(options);
+}
+
 /** A key as the caller passed it, and a copy of its bytes. */
 export interface GivenKey {
   readonly given: BytesLike;

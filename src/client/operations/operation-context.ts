@@ -58,6 +58,8 @@ export interface OperationCall {
   readonly timeoutMs: number;
   readonly start: number;
   readonly signal: AbortSignal | undefined;
+  /** Whether it is one key of a call on many, which single calls may pass in the queue. */
+  readonly isBulk?: boolean | undefined;
   /** Called when the operation leaves the queue and its timeout starts. */
   readonly onBegin?: (() => void) | undefined;
   /** Chooses the node of the first attempt, or returns undefined for the usual one. */

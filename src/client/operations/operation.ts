@@ -100,6 +100,7 @@ class Operation implements Sendable, AttemptOwner, DirectOwner {
       requestBytes: payloadBytes(call.request),
       timeoutMs: call.timeoutMs,
       awaitsValue: call.request.kind === 'get',
+      isBulk: call.isBulk,
     });
   }
 

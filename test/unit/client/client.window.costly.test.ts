@@ -41,6 +41,26 @@ describe('a client with many concurrent operations', () => {
     expect(max).toBeLessThanOrEqual(1_024);
   });
 
+  it('sends a single call ahead of the waiting keys of a bulk call, which still ends', async () => {
+    const nodes = new ScriptedNodes((request) => acknowledged(request), { serveMs: 1 });
+    const entries = Array.from({ length: 5_000 }, (_, i) => [keyOf(i), VALUE] as const);
+    const bulk = nodes.client.putMany(entries, { ttlMs: 60_000 });
+    await nodes.scheduler.advance(100);
+    const before = nodes.requests.length;
+    const single = nodes.client.put('lock', VALUE);
+    await nodes.end(Promise.all([single, bulk]));
+    const order = nodes.requests.map(({ request }) => utf8Decode(request.key));
+    expect(order.indexOf('lock') - before).toBeLessThan(10);
+    expect(order).toHaveLength(entries.length + 1);
+  });
+
+  it('keeps the order of a bulk call and a single one while there is room', async () => {
+    const nodes = new ScriptedNodes((request) => acknowledged(request), { serveMs: 1 });
+    const { client } = nodes;
+    await nodes.end(Promise.all([client.putMany([['first', VALUE]]), client.put('then', VALUE)]));
+    expect(nodes.requests.map(({ request }) => utf8Decode(request.key))).toEqual(['first', 'then']);
+  });
+
   it('loses none of them while the nodes restart', async () => {
     const restart = { fromMs: 500, toMs: 3_500 };
     const nodes: ScriptedNodes = new ScriptedNodes(
