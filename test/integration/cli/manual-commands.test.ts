@@ -17,6 +17,7 @@ const RUNBOOKS = [
 const VALUES: Readonly<Record<string, string>> = {
   'HOST:PORT': '127.0.0.1:7400',
   "'$token'": '0000000000010000-0000000000000001',
+  "'$context'": '00',
 };
 
 function commandsInBlocks(page: string): readonly string[] {
@@ -30,7 +31,9 @@ function commandsInProse(page: string): readonly string[] {
 }
 
 async function parse(line: string): Promise<void> {
-  await parseCommand(line.replaceAll('"', "'").replace(/\S+/g, (word) => VALUES[word] ?? word));
+  // A context is read by another command, so a sample stands in for it.
+  const filled = line.replace(/(?<=--causal-context )"\$\(.*/, '"$context"');
+  await parseCommand(filled.replaceAll('"', "'").replace(/\S+/g, (word) => VALUES[word] ?? word));
 }
 
 /** A sentence may name a command or a flag without its arguments. */
