@@ -7,12 +7,11 @@
  */
 const layers = {
   stdx: '^src/stdx/',
-  paceLimits: '^src/pacing/pace-limits[.]',
   core: '^src/core/',
   wording: '^src/wording/',
   env: '^src/env/',
   measures: '^src/measures/',
-  pacing: '^src/pacing/(?!pace-limits[.])',
+  pacing: '^src/pacing/',
   rpc: '^src/rpc/',
   host: '^src/host/',
   store: '^src/store/(?!io/)',
@@ -35,7 +34,7 @@ const layers = {
   commands: '^src/commands/',
 };
 
-const pure = ['core', 'paceLimits', 'stdx'];
+const pure = ['core', 'stdx'];
 const base = ['pacing', 'measures', 'env', ...pure];
 const serving = ['server', 'redis', 'redisIo', 'host', 'rpc', 'generated', ...base];
 const programs = ['client', 'clientGrpc', 'tui', 'restoreIo', 'routerIo', 'nodeIo', 'sim'];
@@ -43,11 +42,9 @@ const programs = ['client', 'clientGrpc', 'tui', 'restoreIo', 'routerIo', 'nodeI
 /** The other layers that each layer may import. */
 const allowed = {
   stdx: [],
-  paceLimits: [],
   core: pure,
   wording: pure,
-  // Only their types: see the rule env-imports-only-types.
-  env: ['pacing', 'measures', ...pure],
+  env: pure,
   measures: ['env', ...pure],
   pacing: ['measures', 'env', ...pure],
   rpc: ['generated', ...base],
@@ -74,7 +71,6 @@ const allowed = {
 
 const why = {
   stdx: 'stdx has no database concepts, so it can be read and tested alone.',
-  paceLimits: 'the numbers of the pacing import nothing, so that even core can read them.',
   core: 'core is pure, so a property test or an oracle can check every decision.',
   wording: 'wording turns the views of core into sentences that nodes and tools share.',
   env: 'env defines the interfaces to the outside world in terms of core.',
@@ -140,7 +136,6 @@ const nodeRules = nodeOrder.map((name, index) => ({
 
 const deterministic = [
   'stdx',
-  'paceLimits',
   'core',
   'wording',
   'env',
@@ -189,13 +184,6 @@ const packageRules = [
 const s3Thread = '^src/host/objects/s3-(worker|operations|requests)';
 
 const otherRules = [
-  {
-    name: 'env-imports-only-types',
-    comment: 'A NodeEnv carries the meters and the scheduler, but env runs none of their code.',
-    severity: 'error',
-    from: { path: layers.env },
-    to: { path: [layers.measures, layers.pacing], dependencyTypesNot: ['type-only'] },
-  },
   {
     name: 'sdk-in-s3-thread',
     comment: 'Only the bundle of the S3 thread has the AWS SDK. Use s3-store.ts.',

@@ -7,8 +7,8 @@ import { closedLoop } from '../../src/cli/bench/loops.js';
 import { Tally } from '../../src/cli/bench/tally.js';
 import { encodeDataKey } from '../../src/core/version/data-key.js';
 import { encodeRecord } from '../../src/core/version/record-codec.js';
-import type { NodeEnv } from '../../src/env/env.js';
 import { LatencyMeter } from '../../src/measures/latency-meter.js';
+import type { MeasuredEnv } from '../../src/measures/thread-sampler.js';
 import { LogRecorder, MetricsRecorder } from '../../src/sim/recorders.js';
 import { SeededRandom } from '../../src/sim/seeded-random.js';
 import { medianOf } from '../../src/stdx/median.js';
@@ -125,7 +125,7 @@ function keyOf(index: number): { namespace: number; token: number; key: Uint8Arr
 }
 
 type StoreEnv = Pick<
-  NodeEnv,
+  MeasuredEnv,
   'clock' | 'random' | 'disk' | 'records' | 'meter' | 'metrics' | 'log' | 'buggify'
 >;
 

@@ -2,7 +2,6 @@ import type { BackupSpec } from '../core/backup/backup-spec.js';
 import type { PartProgress } from '../core/backup/backup-views.js';
 import type { BackupSegment, Manifest, ManifestHead } from '../core/backup/manifest.js';
 import type { ClusterMetadata } from '../core/metadata/cluster-metadata.js';
-import type { Pacer } from '../pacing/pacer.js';
 
 /** One node's place in a backup directory. */
 export interface BackupPlace extends Pick<BackupSpec, 'dir' | 's3Endpoint' | 'keyId'> {
@@ -21,7 +20,8 @@ export interface Transfer {
     step: () => Promise<void>,
     usesDisk?: boolean,
   ) => Promise<void>;
-  readonly pacer?: Pick<Pacer, 'step' | 'turnsIn'>;
+  /** Sizes the steps, as a `Pacer` does. */
+  readonly pacer?: { step(size: number, steps?: number): number; turnsIn(steps?: number): number };
   /** Also shows that the transfer is alive, so `bytes` may be 0. */
   readonly count: (how: keyof PartProgress, bytes: number) => void;
 }

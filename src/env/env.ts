@@ -1,6 +1,5 @@
-import type { Measures } from '../measures/thread-sampler.js';
-import type { WorkScheduler } from '../pacing/work-scheduler.js';
 import type { AuditSink } from './audit.js';
+import type { Background } from './background.js';
 import type { Buggify } from './buggify.js';
 import type { Clock } from './clock.js';
 import type { Logger } from './log.js';
@@ -12,8 +11,8 @@ import type { ThreadProbe } from './thread-probe.js';
 import type { NodeTls } from './tls.js';
 import type { Transport } from './transport.js';
 
-/** All of a node's external dependencies. A node can be constructed from these alone. */
-export interface NodeEnv extends Measures {
+/** All of a node's external dependencies. */
+export interface NodeEnv {
   readonly clock: Clock;
   readonly random: Random;
   readonly disk: Disk;
@@ -28,7 +27,7 @@ export interface NodeEnv extends Measures {
   /** Without it, as in the simulator, the node keeps no history of its latency and raises no alert on it. */
   readonly probe?: ThreadProbe | undefined;
   /** Gives background work its turns. The node supplies it. */
-  readonly background?: WorkScheduler | undefined;
+  readonly background?: Background | undefined;
   /** Absent in the simulator. */
   readonly audit?: AuditSink | undefined;
   /** Lets the simulator force unlikely branches. Always false in production. */

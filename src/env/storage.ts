@@ -1,8 +1,8 @@
 import type { BackupSegment } from '../core/backup/manifest.js';
 import type { LogFigures } from '../core/views/log-views.js';
 import type { LevelFigures } from '../core/views/storage-views.js';
-import type { WorkScheduler } from '../pacing/work-scheduler.js';
 import type { Eventually } from '../stdx/eventually.js';
+import type { Background } from './background.js';
 import type { OrderedRead, WantedRecords } from './ordered-read.js';
 
 /** One operation in a batch. */
@@ -388,7 +388,7 @@ export interface StorageOptions {
   /** The ids of the namespaces whose values a record log compresses, once they are known. */
   readonly compressedNamespaces?: (() => ReadonlySet<number> | undefined) | undefined;
   /** Paces a record log's collector and migration. It does not exist yet when the `RecordDisk` is made. */
-  readonly background?: WorkScheduler | undefined;
+  readonly background?: Background | undefined;
   /** Treats a missing map as damage instead of creating it. */
   readonly mustExist?: boolean | undefined;
   /** Fails with `WriteLogDamage` instead of skipping damaged writes. */

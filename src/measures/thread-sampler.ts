@@ -1,4 +1,5 @@
 import type { Clock, Timer } from '../env/clock.js';
+import type { NodeEnv } from '../env/env.js';
 import { RingBuffer } from '../stdx/ring-buffer.js';
 import { LatencyMeter } from './latency-meter.js';
 import { PauseWatch } from './pause-watch.js';
@@ -18,6 +19,9 @@ export interface Measures {
   readonly meter: LatencyMeter;
   readonly sampler: ThreadSampler;
 }
+
+/** A node can be constructed from this alone. */
+export type MeasuredEnv = NodeEnv & Measures;
 
 export function createMeasures(clock: Clock): Measures {
   const meter = new LatencyMeter(clock);

@@ -7,9 +7,9 @@ import type { EventSink } from '../core/views/event-views.js';
 import type { GossipActivity } from '../core/views/gossip-views.js';
 import type { LinkFailureView } from '../core/views/link-failures.js';
 import type { LivenessState, PeerLivenessView } from '../core/views/node-views.js';
-import type { NodeEnv } from '../env/env.js';
 import type { TaskGroup } from '../env/task-group.js';
 import type { PeerLink } from '../env/transport.js';
+import type { MeasuredEnv } from '../measures/thread-sampler.js';
 
 /**
  * The interfaces between node services. Each is implemented in one folder and wired in
@@ -20,7 +20,7 @@ import type { PeerLink } from '../env/transport.js';
  * What most services of a node need. The wiring passes it whole, and every other dependency by
  * name. No service uses one of these names for anything else.
  */
-export interface NodeContext extends NodeEnv {
+export interface NodeContext extends MeasuredEnv {
   readonly ownId: NodeId;
   /** The name of this node. */
   readonly name: string;

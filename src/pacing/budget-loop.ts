@@ -1,4 +1,4 @@
-import { BUDGET } from './pace-limits.js';
+import { BUDGET } from '../core/pace-limits.js';
 import type { Budget } from './work-scheduler.js';
 
 /** What clients wait for: the main thread, a whole operation, a sync of the disk, and a core. */

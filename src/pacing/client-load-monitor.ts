@@ -1,14 +1,14 @@
 import { LIMITS } from '../core/limits.js';
+import { BUDGET } from '../core/pace-limits.js';
 import type { ClientLoad } from '../core/repair/repair-messages.js';
 import { settingOf } from '../core/settings.js';
 import type { Clock } from '../env/clock.js';
-import type { NodeEnv } from '../env/env.js';
 import type { TaskGroup } from '../env/task-group.js';
+import type { MeasuredEnv } from '../measures/thread-sampler.js';
 import { nextBudgetState, type BudgetState, type Sample } from './budget-loop.js';
-import { BUDGET } from './pace-limits.js';
 import type { Budget } from './work-scheduler.js';
 
-export interface ClientLoadMonitorParts extends Pick<NodeEnv, 'probe'> {
+export interface ClientLoadMonitorParts extends Pick<MeasuredEnv, 'probe'> {
   readonly clock: Pick<Clock, 'monotonicMs' | 'wallMs'>;
   readonly tasks: TaskGroup;
   readonly totals: () => Totals;
@@ -107,7 +107,7 @@ export function clientDelays({
   meter,
   sampler,
   probe,
-}: Pick<NodeEnv, 'meter' | 'sampler' | 'probe'>): ClientLoadMonitorParts['delays'] {
+}: Pick<MeasuredEnv, 'meter' | 'sampler' | 'probe'>): ClientLoadMonitorParts['delays'] {
   const { lifetime } = meter;
   // An operation's time lacks its wait for the thread, and a replica sees no whole operations.
   sampler.onDelay((delayMs) => meter.waited(delayMs));

@@ -1,7 +1,7 @@
+import { BUDGET } from '../core/pace-limits.js';
 import type { Clock } from '../env/clock.js';
 import { memoize } from '../stdx/memoize.js';
 import { eachIndex, Lazy, type Steps } from '../stdx/steps.js';
-import { BUDGET } from './pace-limits.js';
 import type { PacerEnv } from './pacer.js';
 import { inTurn } from './work-scheduler.js';
 

@@ -1,7 +1,7 @@
+import type { Pace } from '../core/pace-limits.js';
+import type { StepStart } from '../env/background.js';
 import type { NodeEnv } from '../env/env.js';
 import { pause } from '../env/pause.js';
-import type { Pace } from './pace-limits.js';
-import type { StepStart } from './work-scheduler.js';
 
 export type PacerEnv = Pick<NodeEnv, 'clock' | 'background'>;
 

@@ -1,4 +1,4 @@
-import { BUDGET, UPKEEP, type Pace, type UpkeepPace } from './pace-limits.js';
+import { BUDGET, UPKEEP, type Pace, type UpkeepPace } from '../core/pace-limits.js';
 import { Pacer, type PacerEnv } from './pacer.js';
 
 /** A step has dealt with `records`. By then, writes had added `added` records since startup. */

@@ -1,10 +1,11 @@
+import { BUDGET, WORK, type WorkClass } from '../core/pace-limits.js';
 import type { ThrottledWork } from '../core/views/node-views.js';
+import type { Background, StepStart, TurnRequest } from '../env/background.js';
 import type { Clock, Timer } from '../env/clock.js';
 import type { ProcessFacts } from '../env/process-facts.js';
 import type { LatencyMeter } from '../measures/latency-meter.js';
 import { getOrAdd } from '../stdx/maps.js';
 import { onAbort } from '../stdx/on-abort.js';
-import { BUDGET, WORK, type WorkClass } from './pace-limits.js';
 import { Urgency } from './urgency.js';
 import { WriteGate } from './write-gate.js';
 
@@ -32,23 +33,6 @@ export interface WorkSchedulerParts {
   readonly budget: () => Budget | undefined;
   /** The latency that clients are to get. Without it, steps never grow. */
   readonly targetMs?: () => number;
-}
-
-export interface TurnRequest extends Pick<StepStart, 'awaitsOthers'> {
-  readonly work: WorkClass;
-  /** From 0 to 1. It raises the class's least share to `BUDGET.urgentShare`. */
-  readonly urgency?: number | undefined;
-  /** Either ends the wait early. The caller then goes on without a turn. */
-  readonly signal?: AbortSignal | undefined;
-  readonly maxWaitMs?: number | undefined;
-}
-
-/** The moment at which a step began, and the busy time that no class had paid for by then. */
-export interface StepStart {
-  readonly atMs: number;
-  readonly unpaidMs: number;
-  /** The step waits for other nodes or a bucket, which `kv latency` must not show as work. */
-  readonly awaitsOthers?: boolean | undefined;
 }
 
 class Account {
@@ -82,7 +66,7 @@ const URGENCY_LEVELS = 8;
  * earn the budget by their weights, and never less than their least shares. Turns follow each other
  * without a gap, but the requests that have arrived go first. Without clients, nobody waits.
  */
-export class WorkScheduler {
+export class WorkScheduler implements Background {
   /** All time that has counted against the budget since startup. */
   usedMs = 0;
   readonly writes: WriteGate;
@@ -291,7 +275,7 @@ export class WorkScheduler {
 
 /** Runs one step in its turn, or at once where there is no scheduler. */
 export async function inTurn<T>(
-  scheduler: WorkScheduler | undefined,
+  scheduler: Background | undefined,
   request: TurnRequest,
   step: () => Promise<T>,
 ): Promise<T> {

@@ -1,18 +1,6 @@
-import type { RecordHead } from '../core/version/record.js';
+import { BUDGET, type FedBacklog } from '../core/pace-limits.js';
+import type { Pressure, RecordFate, WriteSpacing } from '../env/background.js';
 import type { Clock } from '../env/clock.js';
-import { BUDGET, type FedBacklog } from './pace-limits.js';
-
-/** What decides whether a record gives upkeep work. */
-export type RecordFate = Pick<RecordHead, 'tombstone' | 'expiresAtMs'>;
-
-/** A backlog that its work cannot keep up with. */
-interface Pressure {
-  /** Above `BUDGET.slowWrites.from`, writes are spaced. */
-  readonly urgency: number;
-  /** When the work fell behind, and when the pressure lapses unless it is renewed. */
-  readonly sinceMs: number;
-  readonly untilMs: number;
-}
 
 interface Lane {
   pressure: Pressure | undefined;
@@ -27,7 +15,7 @@ interface Lane {
  * if it expires within the time for which that work has been behind. A write adds to a backlog if
  * its record belongs there, and the record that it replaces does not.
  */
-export class WriteGate {
+export class WriteGate implements WriteSpacing {
   readonly #clock: Pick<Clock, 'monotonicMs' | 'wallMs'>;
   readonly #lanes: Readonly<Record<FedBacklog, Lane>> = { expiry: newLane(), purge: newLane() };
   #slowing: readonly FedBacklog[] = [];

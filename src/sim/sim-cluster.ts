@@ -2,8 +2,8 @@ import { KvClient, type ClientOptions } from '../client/client.js';
 import type { ClientConnection, ClientTransport, Endpoint } from '../client/transport.js';
 import { DEFAULT_SETTINGS, type ClusterSettings } from '../core/settings.js';
 import type { Buggify } from '../env/buggify.js';
-import type { NodeEnv } from '../env/env.js';
 import { pause } from '../env/pause.js';
+import type { MeasuredEnv } from '../measures/thread-sampler.js';
 import { KvNode } from '../node/node.js';
 import type { NodeOptions } from '../node/wiring/node-options.js';
 import type { NodeIntent } from '../node/wiring/open-directory.js';
@@ -33,7 +33,7 @@ export type DiskDelay = (machine: string, step: DiskStep) => number;
 /** Callbacks for node lifecycle events. */
 export interface ClusterObserver {
   /** Called before the process runs. May return a wrapped env. */
-  launched(run: NodeRun, env: NodeEnv): NodeEnv;
+  launched(run: NodeRun, env: MeasuredEnv): MeasuredEnv;
   up(run: NodeRun): void;
   /** Called when the node fails to start or exits with an error. */
   failed(run: NodeRun, error: Error): void;
@@ -336,7 +336,7 @@ export class SimCluster {
     const { vnodes = VNODES } = this.startOptions;
     const clock = new SimProcess('installer', this.scheduler);
     const parts = { clock, random: this.random, buggify: this.buggify };
-    const recordsOf = ({ disk, log }: SimMachine): NodeEnv['records'] =>
+    const recordsOf = ({ disk, log }: SimMachine): MeasuredEnv['records'] =>
       new LogDisk({ ...parts, disk, log: log.logger(clock.name) }, this.logLimits);
     const formed = formCluster(this, { names, vnodes, release: SIM_FACTS.release, recordsOf });
     await this.scheduler.settle(formed, START_MS);
@@ -360,14 +360,14 @@ export class SimCluster {
     }
   }
 
-  #envOf(run: NodeRun, fatal: (error: Error) => void): NodeEnv {
+  #envOf(run: NodeRun, fatal: (error: Error) => void): MeasuredEnv {
     const { machine, process, metrics } = run;
     const { name } = machine;
     const { host, peerPort: port } = machine.addresses;
     const random = new SeededRandom(this.random.nextU32());
     const disk = machine.disk.session((step) => this.#holdDisk(process, step));
     const log = machine.log.logger(name);
-    const buggify: NodeEnv['buggify'] = (point) => {
+    const buggify: MeasuredEnv['buggify'] = (point) => {
       const isForced = this.buggify(point);
       if (isForced && point === 'store.rebuilt-index')
         this.indexDiscardedMs.set(name, this.scheduler.nowMs());
@@ -375,7 +375,7 @@ export class SimCluster {
     };
     const logEnv = { disk, clock: process, random, log, buggify, costlyChecks: true };
     const records = new LogDisk(logEnv, this.logLimits);
-    const env: NodeEnv = {
+    const env: MeasuredEnv = {
       clock: process,
       ...run.measures,
       random,

@@ -1,5 +1,6 @@
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
+import { PACE, type Pace } from '../core/pace-limits.js';
 import type { ClusterSettings } from '../core/settings.js';
 import { recordOfSet, setOf } from '../core/siblings/set-codec.js';
 import { withoutExpired } from '../core/siblings/sibling-set.js';
@@ -14,7 +15,6 @@ import type { NodeEnv } from '../env/env.js';
 import type { Counter, Metrics } from '../env/metrics.js';
 import type { LogUpkeep } from '../env/storage.js';
 import type { TaskGroup } from '../env/task-group.js';
-import { PACE, type Pace } from '../pacing/pace-limits.js';
 import { Pacer } from '../pacing/pacer.js';
 import { UpkeepPacer } from '../pacing/upkeep-pacer.js';
 import { lifetimeMsOf, type AddedRecords } from './added-records.js';

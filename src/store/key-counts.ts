@@ -1,9 +1,9 @@
 import { expected } from '../core/errors.js';
+import { PACE } from '../core/pace-limits.js';
 import { DATA_KEYS, namespaceOfData } from '../core/version/data-key.js';
 import type { DecodedHead } from '../core/version/record-codec.js';
 import type { NodeEnv } from '../env/env.js';
 import type { BatchOperation, RecordStorage } from '../env/storage.js';
-import { PACE } from '../pacing/pace-limits.js';
 import { Pacer } from '../pacing/pacer.js';
 import { compareBytes, readU48be, writeU48be } from '../stdx/bytes.js';
 import type { Counted } from './counted-records.js';

@@ -1,6 +1,6 @@
 import type { KvError } from '../core/errors.js';
-import type { NodeEnv } from '../env/env.js';
 import type { RecordStorage, StorageOptions } from '../env/storage.js';
+import type { MeasuredEnv } from '../measures/thread-sampler.js';
 import type { PacerEnv } from '../pacing/pacer.js';
 import { LIVE_KEYS, TOMBSTONES } from './counted-records.js';
 import type { SpaceUse } from './disk-reserve.js';
@@ -14,7 +14,7 @@ import type { RecoveredShard } from './shard-recovery.js';
 
 export interface StoreParts {
   readonly env: PacerEnv &
-    Pick<NodeEnv, 'random' | 'disk' | 'records' | 'meter' | 'metrics' | 'log' | 'buggify'>;
+    Pick<MeasuredEnv, 'random' | 'disk' | 'records' | 'meter' | 'metrics' | 'log' | 'buggify'>;
   readonly readiness: { fail(error: KvError): void };
   readonly acceptLoss?: ShardParts['acceptLoss'];
   readonly isRolledBack?: ShardParts['isRolledBack'];

@@ -1,9 +1,10 @@
 import { KvError } from '../core/errors.js';
+import { PACE } from '../core/pace-limits.js';
+import type { TurnRequest } from '../env/background.js';
 import { acquireWithin } from '../env/within.js';
 import { nextTurn } from '../pacing/incremental.js';
-import { PACE } from '../pacing/pace-limits.js';
 import { Pacer, type PacerEnv } from '../pacing/pacer.js';
-import { inTurn, type TurnRequest } from '../pacing/work-scheduler.js';
+import { inTurn } from '../pacing/work-scheduler.js';
 import { Semaphore } from '../stdx/semaphore.js';
 
 /** What a piece of work has read: index entries, and the bytes of those entries and of values. */

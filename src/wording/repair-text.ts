@@ -1,7 +1,7 @@
+import { PACE } from '../core/pace-limits.js';
 import { formatDuration } from '../stdx/duration.js';
 import { formatSize } from '../stdx/size.js';
 import type { RepairJobView } from '../core/repair/repair-views.js';
-import { PACE } from '../pacing/pace-limits.js';
 
 /**
  * Repair texts shared by the CLI and the dashboard. Names are untrusted, so callers must strip

@@ -1,8 +1,8 @@
 import type { KvClient } from '../../client/client.js';
 import { expected, KvError } from '../../core/errors.js';
+import { BUDGET, type WorkClass } from '../../core/pace-limits.js';
 import { isActive, isCleanup, type JobView } from '../../core/views/job-views.js';
 import type { ThrottledWork } from '../../core/views/node-views.js';
-import { BUDGET, type WorkClass } from '../../pacing/pace-limits.js';
 import { yieldText } from '../../wording/repair-text.js';
 import { cleanText } from '../output/show-key.js';
 

@@ -1,7 +1,7 @@
-import { WORK_CLASSES, type WorkClass } from '../../pacing/pace-limits.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { badUsage, type KvError } from '../errors.js';
 import type { UncountedNode } from '../hot/hot-views.js';
+import { WORK_CLASSES, type WorkClass } from '../pace-limits.js';
 import type { ErrorCount, Failures } from './failures.js';
 
 export const LATENCY_LIMITS = {

@@ -1,4 +1,4 @@
-import { PACE } from '../../pacing/pace-limits.js';
+import { PACE } from '../pace-limits.js';
 import { SLOT_COUNT } from '../ring/token.js';
 
 export const SCAN_LIMITS = {

@@ -25,6 +25,7 @@ import type {
 } from '../../core/metadata/cluster-metadata.js';
 import { awaitingNodes } from '../../core/metadata/initial-nodes.js';
 import { majority } from '../../core/metadata/voters.js';
+import { BUDGET } from '../../core/pace-limits.js';
 import { forgottenAgeAt, graceAgeAt } from '../../core/repair/forgotten-age.js';
 import { tokenOf } from '../../core/ring/token.js';
 import type { Requester } from '../../core/security/requester.js';
@@ -40,7 +41,6 @@ import {
   type Version,
 } from '../../core/version/version.js';
 import type { Counter } from '../../env/metrics.js';
-import { BUDGET } from '../../pacing/pace-limits.js';
 import { hex32, utf8Encode } from '../../stdx/bytes.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { hash64 } from '../../stdx/hash64.js';

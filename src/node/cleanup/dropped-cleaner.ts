@@ -1,13 +1,13 @@
 import { expected } from '../../core/errors.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
+import { PACE } from '../../core/pace-limits.js';
 import { SLOT_COUNT } from '../../core/ring/token.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
 import { DATA_KEYS, decodeDataKey } from '../../core/version/data-key.js';
 import type { NodeEnv } from '../../env/env.js';
 import { pause } from '../../env/pause.js';
 import type { TaskGroup } from '../../env/task-group.js';
-import { PACE } from '../../pacing/pace-limits.js';
 import { UpkeepPacer } from '../../pacing/upkeep-pacer.js';
 import {
   dataBound,

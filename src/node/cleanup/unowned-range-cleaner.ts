@@ -1,11 +1,11 @@
 import { expected, KvError } from '../../core/errors.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
+import { PACE } from '../../core/pace-limits.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
 import { pause } from '../../env/pause.js';
-import { PACE } from '../../pacing/pace-limits.js';
 import { Pacer } from '../../pacing/pacer.js';
 import { UpkeepPacer } from '../../pacing/upkeep-pacer.js';
 import { Semaphore } from '../../stdx/semaphore.js';

@@ -1,6 +1,7 @@
 import { FEED_LIMITS } from '../../core/feed/feed-limits.js';
-import { BUDGET, PACE } from '../../pacing/pace-limits.js';
-import { inTurn, type TurnRequest } from '../../pacing/work-scheduler.js';
+import { BUDGET, PACE } from '../../core/pace-limits.js';
+import type { TurnRequest } from '../../env/background.js';
+import { inTurn } from '../../pacing/work-scheduler.js';
 import { Semaphore } from '../../stdx/semaphore.js';
 import type { ContextParts } from '../services.js';
 

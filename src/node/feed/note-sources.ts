@@ -11,8 +11,8 @@ import type {
   NodeId,
   NoteOrigin,
 } from '../../core/metadata/cluster-metadata.js';
+import { PACE } from '../../core/pace-limits.js';
 import { within } from '../../env/within.js';
-import { PACE } from '../../pacing/pace-limits.js';
 import { namesText } from '../../stdx/wording.js';
 import type { OperationContext } from '../routing/operation-context.js';
 import type { ContextParts } from '../services.js';

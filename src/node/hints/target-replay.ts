@@ -1,6 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import { PACE } from '../../core/pace-limits.js';
 import { loweredRate, raisedRate } from '../../core/rate-steps.js';
 import {
   isSetRecord,
@@ -8,7 +9,6 @@ import {
   versionOfRecord,
 } from '../../core/version/record-codec.js';
 import type { Buggify } from '../../env/buggify.js';
-import { PACE } from '../../pacing/pace-limits.js';
 import type { PacerEnv } from '../../pacing/pacer.js';
 import { UpkeepPacer } from '../../pacing/upkeep-pacer.js';
 import { Rate } from '../../stdx/rate.js';

@@ -3,8 +3,8 @@ import type { NodeAddresses } from '../../core/metadata/cluster-metadata.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import type { MetadataSource } from '../../core/security/caller.js';
 import type { DiagnosticsView } from '../../core/views/node-views.js';
-import type { NodeEnv } from '../../env/env.js';
 import type { HostPort } from '../../host/host-port.js';
+import type { MeasuredEnv } from '../../measures/thread-sampler.js';
 import { AuditLog } from '../../server/audit/audit-log.js';
 import {
   listenHttp,
@@ -44,7 +44,7 @@ export interface Listeners {
 
 /** What the ports know of the node behind them. They open first, so that probes get an answer. */
 interface ListenerParts {
-  readonly env: Pick<NodeEnv, 'clock' | 'meter' | 'sampler' | 'random' | 'log' | 'facts'> & {
+  readonly env: Pick<MeasuredEnv, 'clock' | 'meter' | 'sampler' | 'random' | 'log' | 'facts'> & {
     readonly metrics: PrometheusMetrics;
   };
   /** Undefined until the node has started. */
@@ -158,7 +158,7 @@ async function bind(
 /** @throws KvError KV_CONFIG_INVALID unless the certificate files are absent or this node's */
 export async function loadTls(
   config: NodeConfig,
-  env: Pick<NodeEnv, 'clock' | 'log' | 'metrics' | 'audit'>,
+  env: Pick<MeasuredEnv, 'clock' | 'log' | 'metrics' | 'audit'>,
 ): Promise<PortSecurity> {
   const known = await readIdentity(new LevelDisk(config.dataDir));
   const settings = {

@@ -6,10 +6,10 @@ import type { VoterState } from '../../core/metadata/voter.js';
 import { isRevoked } from '../../core/security/certificate-times.js';
 import { certsSinceOf, stageOf } from '../../core/security/security-state.js';
 import type { DescribedNode, DescribeView } from '../../core/views/describe-views.js';
-import type { NodeEnv } from '../../env/env.js';
 import { pause } from '../../env/pause.js';
 import type { TaskGroup } from '../../env/task-group.js';
 import type { HostPort } from '../../host/host-port.js';
+import type { MeasuredEnv } from '../../measures/thread-sampler.js';
 import {
   drawClusterId,
   fitsRestore,
@@ -46,7 +46,7 @@ const STARTING = 'starting';
 const RESTORING = 'restoring its data from a backup';
 
 interface RestoreNodeParts {
-  readonly env: NodeEnv;
+  readonly env: MeasuredEnv;
   readonly tls: PortSecurity;
   readonly setStartingError: (error: KvError) => void;
 }
@@ -320,7 +320,7 @@ export async function watchRivals(
  */
 export async function seedReplies(
   query: () => Promise<readonly SeedResponse[]>,
-  { clock, log }: Pick<NodeEnv, 'clock' | 'log'>,
+  { clock, log }: Pick<MeasuredEnv, 'clock' | 'log'>,
 ): Promise<readonly SeedResponse[]> {
   const deadlineMs = clock.monotonicMs() + SILENT_SEEDS.waitMs;
   for (;;) {

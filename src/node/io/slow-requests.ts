@@ -9,8 +9,8 @@ import {
   type SlowQuery,
   type SlowView,
 } from '../../core/views/slow-views.js';
-import type { NodeEnv } from '../../env/env.js';
 import { SlowLog, type SlowLogParts } from '../../measures/slow-log.js';
+import type { MeasuredEnv } from '../../measures/thread-sampler.js';
 import type { KvNode } from '../node.js';
 
 /** The slow requests of a node's own ports, and those of the routers that report to it. */
@@ -20,7 +20,7 @@ export class SlowRequests {
   readonly #routed: SlowLog;
 
   constructor(
-    { clock, meter, sampler }: Pick<NodeEnv, 'clock' | 'meter' | 'sampler'>,
+    { clock, meter, sampler }: Pick<MeasuredEnv, 'clock' | 'meter' | 'sampler'>,
     node: () => KvNode | undefined,
   ) {
     const metadata = (): ClusterMetadata | undefined => node()?.metadata.current()?.metadata;

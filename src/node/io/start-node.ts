@@ -4,13 +4,12 @@ import { refuseStage } from '../../core/security/open-ports.js';
 import { stageOf } from '../../core/security/security-state.js';
 import { openNotice, stepsText } from '../../core/security/security-summary.js';
 import { NEW_CLUSTER_SETTINGS } from '../../core/settings.js';
-import type { NodeEnv } from '../../env/env.js';
 import { StoreDamage } from '../../env/store-damage.js';
 import { TaskGroup } from '../../env/task-group.js';
 import type { HostPort } from '../../host/host-port.js';
 import { readKeyFile } from '../../host/objects/key-file.js';
 import { SystemClock } from '../../host/system-clock.js';
-import { createMeasures } from '../../measures/thread-sampler.js';
+import { createMeasures, type MeasuredEnv } from '../../measures/thread-sampler.js';
 import { collectProcessMetrics } from '../../server/metrics/process-metrics.js';
 import { PrometheusMetrics } from '../../server/metrics/prometheus-metrics.js';
 import { holdStopSignals } from '../../server/process/daemon.js';
@@ -103,7 +102,7 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
   try {
     clearReadyFile(config.readyFile);
     await ballast.releaseIfFull();
-    const env: NodeEnv = {
+    const env: MeasuredEnv = {
       ...base,
       disk,
       records,
@@ -318,7 +317,7 @@ function whenServingPeers({ readiness }: KvNode, then: () => void): void {
 async function intentOf(
   { init, join, restore, clusterName: given }: NodeConfig,
   parts: {
-    readonly env: NodeEnv;
+    readonly env: MeasuredEnv;
     readonly known: Identity | undefined;
     readonly tls: PortSecurity;
     /** The client address of this node. */

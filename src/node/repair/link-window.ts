@@ -1,9 +1,9 @@
 import { KvError } from '../../core/errors.js';
+import { PACE } from '../../core/pace-limits.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { RepairReply, RepairRequestBody } from '../../core/repair/repair-messages.js';
 import { repairReplyBytes, sentBytes } from '../../core/repair/repair-size.js';
 import type { Clock } from '../../env/clock.js';
-import { PACE } from '../../pacing/pace-limits.js';
 import { Semaphore } from '../../stdx/semaphore.js';
 import type { RepairPartner } from './repair-partner.js';
 

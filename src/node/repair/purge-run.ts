@@ -1,10 +1,10 @@
 import { KvError } from '../../core/errors.js';
+import { PACE } from '../../core/pace-limits.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { RepairRequestBody } from '../../core/repair/repair-messages.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { SLOT_COUNT, slotOf } from '../../core/ring/token.js';
 import { tokenOfData } from '../../core/version/data-key.js';
-import { PACE } from '../../pacing/pace-limits.js';
 import type { PacerEnv } from '../../pacing/pacer.js';
 import { UpkeepPacer } from '../../pacing/upkeep-pacer.js';
 import {

@@ -7,10 +7,10 @@ import {
   type LeafHashes,
 } from '../../core/hash-tree/leaf-hashes.js';
 import { joinRuns, leavesIn, splitRuns, type LeafRun } from '../../core/hash-tree/leaf-runs.js';
+import { PACE } from '../../core/pace-limits.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { RepairReply } from '../../core/repair/repair-messages.js';
 import { SlotMap } from '../../core/repair/slot-map.js';
-import { PACE } from '../../pacing/pace-limits.js';
 import { BulkCopy, type BulkCopyParts, type LackedPiece } from './bulk-copy.js';
 import { callPartner } from './repair-partner.js';
 import { spansOf } from './slot-comparison.js';

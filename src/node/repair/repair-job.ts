@@ -1,12 +1,12 @@
 import { expected, KvError } from '../../core/errors.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import { PACE } from '../../core/pace-limits.js';
 import { GRACE_CHANGE_MS } from '../../core/repair/forgotten-age.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { RepairJobView } from '../../core/repair/repair-views.js';
 import { SLOT_COUNT, SLOT_SIZE } from '../../core/ring/token.js';
 import { pause } from '../../env/pause.js';
 import { nextTurn } from '../../pacing/incremental.js';
-import { PACE } from '../../pacing/pace-limits.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { hex32 } from '../../stdx/bytes.js';
 import { onAbort } from '../../stdx/on-abort.js';

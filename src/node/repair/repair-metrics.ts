@@ -1,6 +1,6 @@
+import { PACE } from '../../core/pace-limits.js';
 import type { RepairReport } from '../../core/repair/repair-views.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
-import { PACE } from '../../pacing/pace-limits.js';
 import type { ReadLimit } from '../../store/api/access.js';
 import type { PaceOfNode } from './repair-pace.js';
 

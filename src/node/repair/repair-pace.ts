@@ -1,5 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import { BUDGET, PACE } from '../../core/pace-limits.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type {
   ClientLoad,
@@ -7,7 +8,6 @@ import type {
   RepairReply,
 } from '../../core/repair/repair-messages.js';
 import type { Clock } from '../../env/clock.js';
-import { BUDGET, PACE } from '../../pacing/pace-limits.js';
 import { yieldText } from '../../wording/repair-text.js';
 import type { RepairPartner } from './repair-partner.js';
 

@@ -2,6 +2,7 @@ import { KvError } from '../../core/errors.js';
 import { emptyLeaves, xorAt } from '../../core/hash-tree/leaf-hashes.js';
 import { leavesIn, splitRuns, type LeafRun } from '../../core/hash-tree/leaf-runs.js';
 import { memberOf } from '../../core/metadata/member-of.js';
+import { BUDGET, PACE } from '../../core/pace-limits.js';
 import { isMovingToken } from '../../core/rebalance/owners.js';
 import { highestCutOffs, NO_CUT_OFFS, type CutOffs } from '../../core/repair/cut-offs.js';
 import { forgottenAgeAt } from '../../core/repair/forgotten-age.js';
@@ -29,8 +30,8 @@ import {
 import type { HlcService } from '../../core/version/hlc.js';
 import { isSetRecord } from '../../core/version/record-codec.js';
 import { compareVersions, type Version } from '../../core/version/version.js';
-import { BUDGET, PACE } from '../../pacing/pace-limits.js';
-import { inTurn, type TurnRequest } from '../../pacing/work-scheduler.js';
+import type { TurnRequest } from '../../env/background.js';
+import { inTurn } from '../../pacing/work-scheduler.js';
 import { assert } from '../../stdx/assert.js';
 import {
   checkCopy,

@@ -3,9 +3,9 @@ import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metada
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { unknownNamespace } from '../../core/metadata/namespaces.js';
 import { unknownNode } from '../../core/metadata/unknown-node.js';
+import { PACE } from '../../core/pace-limits.js';
 import type { RepairPlanView, RepairScope } from '../../core/repair/repair-views.js';
 import { RING_SIZE, SLOT_SIZE, slotOf, tokenOf } from '../../core/ring/token.js';
-import { PACE } from '../../pacing/pace-limits.js';
 import type { Steps } from '../../stdx/steps.js';
 import { GROUPS_AT_ONCE, groupingSteps, type RepairGroup, RangeCount } from './repair-groups.js';
 

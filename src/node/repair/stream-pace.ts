@@ -1,9 +1,9 @@
 import { KvError } from '../../core/errors.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import { BUDGET, PACE } from '../../core/pace-limits.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { RepairReply } from '../../core/repair/repair-messages.js';
 import { repairReplyBytes } from '../../core/repair/repair-size.js';
-import { BUDGET, PACE } from '../../pacing/pace-limits.js';
 import { Pacer, type PacerEnv } from '../../pacing/pacer.js';
 import { Semaphore } from '../../stdx/semaphore.js';
 import type { LinkWindow } from './link-window.js';

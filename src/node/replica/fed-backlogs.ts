@@ -1,15 +1,15 @@
 import type { DataRequest } from '../../core/messages.js';
+import type { FedBacklog } from '../../core/pace-limits.js';
 import { tokenOf } from '../../core/ring/token.js';
 import { decodeSiblingWrite } from '../../core/siblings/set-codec.js';
 import { expiryOfRecord, isTombstoneRecord } from '../../core/version/record-codec.js';
 import type { RecordHead } from '../../core/version/record.js';
-import type { FedBacklog } from '../../pacing/pace-limits.js';
-import type { RecordFate, WriteGate } from '../../pacing/write-gate.js';
+import type { RecordFate, WriteSpacing } from '../../env/background.js';
 import type { ReadOutcome } from '../../store/api/access.js';
 import type { AssigningStore } from './assign-dot.js';
 
 interface Lookup {
-  readonly gate: WriteGate;
+  readonly gate: WriteSpacing;
   readonly store: Pick<AssigningStore, 'readHead'>;
   readonly wallMs: number;
   readonly deadlineMs: number;

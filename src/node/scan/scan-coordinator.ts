@@ -20,9 +20,10 @@ import type {
   ScanResult,
 } from '../../core/scan/scan-messages.js';
 import { decodeDataKey, encodeDataKey, tokenOfData } from '../../core/version/data-key.js';
+import type { Background } from '../../env/background.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
 import { pause } from '../../env/pause.js';
-import { inTurn, type WorkScheduler } from '../../pacing/work-scheduler.js';
+import { inTurn } from '../../pacing/work-scheduler.js';
 import { Semaphore } from '../../stdx/semaphore.js';
 import { dataBound } from '../../store/api/access.js';
 import { RequestValidator, type RequestValidatorParts } from '../coordinator/request-validation.js';
@@ -36,7 +37,7 @@ import { PageGather, type PageGatherParts } from './page-gather.js';
 
 export interface ScanCoordinatorParts extends PageGatherParts, RequestValidatorParts {
   readonly metrics: Metrics;
-  readonly background?: WorkScheduler | undefined;
+  readonly background?: Background | undefined;
   readonly stopping: AbortSignal;
 }
 

@@ -1,4 +1,5 @@
 import { KvError } from '../../core/errors.js';
+import { BUDGET } from '../../core/pace-limits.js';
 import type { ClientLoad } from '../../core/repair/repair-messages.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { SLOT_SIZE, slotOf } from '../../core/ring/token.js';
@@ -6,7 +7,6 @@ import { matchesKey } from '../../core/scan/scan-filter.js';
 import { pageBudget, SCAN_LIMITS, type PageBudget } from '../../core/scan/scan-limits.js';
 import type { PageReply, PageRequest, PageRequestBody } from '../../core/scan/scan-messages.js';
 import { encodeDataKey, tokenOfData } from '../../core/version/data-key.js';
-import { BUDGET } from '../../pacing/pace-limits.js';
 import { compareBytes } from '../../stdx/bytes.js';
 import { dataBound, dataOfSlots, type ExpiryClock, type Store } from '../../store/api/access.js';
 import { unrecoveredText } from '../../wording/recovery-text.js';

@@ -1,4 +1,5 @@
 import { KvError } from '../../core/errors.js';
+import { BUDGET, PACE } from '../../core/pace-limits.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import { slotOf } from '../../core/ring/token.js';
 import { isAbove } from '../../core/serial/paxos-rules.js';
@@ -17,7 +18,6 @@ import {
   type PartitionAddress,
   type StateKey,
 } from '../../core/serial/state-format.js';
-import { BUDGET, PACE } from '../../pacing/pace-limits.js';
 import { inTurn } from '../../pacing/work-scheduler.js';
 import { compareBytes } from '../../stdx/bytes.js';
 import type { ContextParts } from '../services.js';

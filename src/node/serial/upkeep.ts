@@ -1,4 +1,5 @@
 import { expected, KvError } from '../../core/errors.js';
+import { PACE } from '../../core/pace-limits.js';
 import { purgePolicyOf } from '../../core/repair/purge-policy.js';
 import type { KeyValue } from '../../core/serial/serial-messages.js';
 import {
@@ -15,7 +16,6 @@ import type { SerialCoordinator } from './serial-coordinator.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
 import type { KeyRange } from '../../env/storage.js';
-import { PACE } from '../../pacing/pace-limits.js';
 import { Pacer } from '../../pacing/pacer.js';
 import { UpkeepPacer } from '../../pacing/upkeep-pacer.js';
 

@@ -2,6 +2,7 @@ import { leavesIn } from '../../core/hash-tree/leaf-runs.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { userNamespaces } from '../../core/metadata/restart-lease.js';
+import { PACE } from '../../core/pace-limits.js';
 import { graceOf, isGraceOverruled, purgeAges } from '../../core/repair/cut-offs.js';
 import { SLOT_SIZE } from '../../core/ring/token.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
@@ -11,7 +12,6 @@ import type {
   TombstonesView,
 } from '../../core/views/storage-views.js';
 import type { TombstoneUsage } from '../../core/views/usage-views.js';
-import { PACE } from '../../pacing/pace-limits.js';
 import { Pacer } from '../../pacing/pacer.js';
 import { countTombstones, type Store, type TombstoneCount } from '../../store/api/access.js';
 import type { TombstoneKind } from '../../store/api/format.js';

@@ -1,11 +1,14 @@
-import type { NodeEnv } from '../../env/env.js';
+import { WORK_CLASSES, type WorkClass } from '../../core/pace-limits.js';
 import type { Metrics } from '../../env/metrics.js';
+import type { MeasuredEnv } from '../../measures/thread-sampler.js';
 import type { ClientLoadMonitor } from '../../pacing/client-load-monitor.js';
-import { WORK_CLASSES, type WorkClass } from '../../pacing/pace-limits.js';
 import { WorkScheduler } from '../../pacing/work-scheduler.js';
 
 /** Adds the scheduler of background work to a node's environment, and registers its metrics. */
-export function withScheduler(env: NodeEnv, monitor: () => ClientLoadMonitor | undefined): NodeEnv {
+export function withScheduler(
+  env: MeasuredEnv,
+  monitor: () => ClientLoadMonitor | undefined,
+): MeasuredEnv {
   const background = new WorkScheduler({
     budget: () => monitor()?.budget(),
     targetMs: () => monitor()?.targetMs() ?? 0,

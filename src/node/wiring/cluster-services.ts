@@ -2,8 +2,8 @@ import type { KvError } from '../../core/errors.js';
 import { WIRE_VERSION, type Hello } from '../../core/messages.js';
 import { METADATA_FORMAT } from '../../core/metadata/cluster-metadata.js';
 import { memberOf } from '../../core/metadata/member-of.js';
-import type { NodeEnv } from '../../env/env.js';
 import type { PeerAddress } from '../../env/transport.js';
+import type { MeasuredEnv } from '../../measures/thread-sampler.js';
 import { Departure } from '../identity/departure.js';
 import { OtherClusters } from '../identity/other-clusters.js';
 import { PeerAdmission } from '../identity/peer-admission.js';
@@ -110,7 +110,7 @@ export function wireCluster(opened: OpenedNode, owner: NodeOwner): ClusterServic
 
 /** Creates gossip, and has it tell the peers when this node's store or metadata log fails. */
 function wireMembership(
-  env: NodeEnv,
+  env: MeasuredEnv,
   { options, directory, events, readiness, lead, late }: OpenedNode,
 ): { readonly membership: Membership; readonly failLog: (error: KvError) => void } {
   const { nodeId, name, boot } = directory;
@@ -144,7 +144,7 @@ function wireMembership(
 }
 
 /** Creates the tracker for nodes of other clusters and registers its metric. */
-function othersOf(env: NodeEnv, { clusterId }: NodeOwner): OtherClusters {
+function othersOf(env: MeasuredEnv, { clusterId }: NodeOwner): OtherClusters {
   const others = new OtherClusters(env.clock);
   env.metrics.gaugeFrom(
     {

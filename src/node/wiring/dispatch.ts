@@ -8,9 +8,9 @@ import type {
   MetaReply,
   MetaRequest,
 } from '../../core/messages.js';
+import { BUDGET, PACE } from '../../core/pace-limits.js';
 import type { RepairReply, RepairRequest } from '../../core/repair/repair-messages.js';
 import type { DataCall, PeerAddress, PeerHandler } from '../../env/transport.js';
-import { BUDGET, PACE } from '../../pacing/pace-limits.js';
 import { UpkeepPacer } from '../../pacing/upkeep-pacer.js';
 import { inTurn } from '../../pacing/work-scheduler.js';
 import { formatAddress } from '../../stdx/address.js';

@@ -1,8 +1,8 @@
 import { KvError } from '../../core/errors.js';
 import type { NodeDescriptor } from '../../core/metadata/cluster-metadata.js';
-import type { NodeEnv } from '../../env/env.js';
 import { pause } from '../../env/pause.js';
 import type { PeerAddress } from '../../env/transport.js';
+import type { MeasuredEnv } from '../../measures/thread-sampler.js';
 import { writeIdentity } from '../identity/identity-file.js';
 import { initCluster } from '../metadata/init-cluster.js';
 import { joinCluster } from '../metadata/join-cluster.js';
@@ -20,7 +20,7 @@ const JOIN_RETRY_MS = 2_000;
 const DEFAULT_CLUSTER_NAME = 'kv';
 
 export interface EnterParts {
-  readonly env: NodeEnv;
+  readonly env: MeasuredEnv;
   readonly directory: OpenedDirectory;
   readonly metadata: LogService;
   readonly intent: NodeIntent;

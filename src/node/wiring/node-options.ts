@@ -2,16 +2,16 @@ import type { KvError } from '../../core/errors.js';
 import type { NodeAddresses, NodeDescriptor } from '../../core/metadata/cluster-metadata.js';
 import type { ClientReport, RedisReport } from '../../core/views/node-views.js';
 import type { BackupFiles } from '../../env/backup-files.js';
-import type { NodeEnv } from '../../env/env.js';
 import type { MeasurePinnedFiles } from '../../env/pinned-files.js';
 import type { OrderedReadLimits } from '../../env/ordered-read.js';
 import type { StorageOptions } from '../../env/storage.js';
+import type { MeasuredEnv } from '../../measures/thread-sampler.js';
 import type { HandleAdminCall } from '../services.js';
 import type { NodeIntent } from './open-directory.js';
 
 /** The configuration and environment of a node. */
 export interface NodeOptions {
-  readonly env: NodeEnv;
+  readonly env: MeasuredEnv;
   /** Without it, the node makes no backups. */
   readonly backupFiles?: BackupFiles | undefined;
   readonly measurePinned?: MeasurePinnedFiles | undefined;

@@ -4,9 +4,9 @@ import { purgePolicyOf } from '../../core/repair/purge-policy.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
 import { unconfirmedClock } from '../../core/version/hlc.js';
 import { rebuiltText } from '../../core/views/log-views.js';
-import type { NodeEnv } from '../../env/env.js';
 import type { StorageOptions } from '../../env/storage.js';
 import { TaskGroup } from '../../env/task-group.js';
+import type { MeasuredEnv } from '../../measures/thread-sampler.js';
 import { midSentence } from '../../stdx/wording.js';
 import {
   DiskReserve,
@@ -157,7 +157,7 @@ async function checkCopy({
 }
 
 function clocksOf(
-  env: NodeEnv,
+  env: MeasuredEnv,
   store: Store,
   { events, late }: Pick<OpenedNode, 'events' | 'late'>,
 ): Pick<OpenedNode, 'hlc' | 'expiry' | 'lead'> {

@@ -1,6 +1,6 @@
+import { PACE } from '../../core/pace-limits.js';
 import { purgePolicyOf } from '../../core/repair/purge-policy.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
-import { PACE } from '../../pacing/pace-limits.js';
 import { UpkeepPacer } from '../../pacing/upkeep-pacer.js';
 import { DirtySlotRepair } from '../repair/dirty-slot-repair.js';
 import { GroupRepairs } from '../repair/group-repair.js';

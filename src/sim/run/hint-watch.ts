@@ -5,8 +5,8 @@ import { covers } from '../../core/siblings/sibling-set.js';
 import { encodeDataKey } from '../../core/version/data-key.js';
 import { decodeRecord, isSetRecord } from '../../core/version/record-codec.js';
 import { compareVersions, formatVersion } from '../../core/version/version.js';
-import type { NodeEnv } from '../../env/env.js';
 import type { BatchOperation, RecordStorage } from '../../env/storage.js';
+import type { MeasuredEnv } from '../../measures/thread-sampler.js';
 import { encodeMarkKey } from '../../node/hints/dirty-slots.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { equalBytes, utf8Decode } from '../../stdx/bytes.js';
@@ -38,7 +38,7 @@ export class HintWatch {
   }
 
   /** Wraps a node's env to observe hint deletions. */
-  watch({ machine }: NodeRun, env: NodeEnv): NodeEnv {
+  watch({ machine }: NodeRun, env: MeasuredEnv): MeasuredEnv {
     const records = watchedRecords(env.records, (storage) => this.#watchStorage(machine, storage));
     return { ...env, records };
   }

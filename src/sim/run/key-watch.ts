@@ -4,8 +4,8 @@ import { setOf } from '../../core/siblings/set-codec.js';
 import { DATA_PREFIX, decodeDataKey } from '../../core/version/data-key.js';
 import { decodeRecord, isSetRecord } from '../../core/version/record-codec.js';
 import { formatVersion } from '../../core/version/version.js';
-import type { NodeEnv } from '../../env/env.js';
 import type { BatchOperation, Storage } from '../../env/storage.js';
+import type { MeasuredEnv } from '../../measures/thread-sampler.js';
 import { utf8Decode, utf8Encode, equalBytes } from '../../stdx/bytes.js';
 import type { NodeRun } from '../node-run.js';
 import { delegating, withHandler } from './handler-tap.js';
@@ -25,7 +25,7 @@ export class KeyWatch {
   }
 
   /** Wraps a node's env to observe the key. */
-  watch(run: NodeRun, env: NodeEnv): NodeEnv {
+  watch(run: NodeRun, env: MeasuredEnv): MeasuredEnv {
     const { name } = run.machine;
     // Requests to an earlier process will never get a reply.
     this.#pending.set(name, 0);
@@ -45,7 +45,7 @@ export class KeyWatch {
         });
       },
     }));
-    const open: NodeEnv['records']['open'] = (options) =>
+    const open: MeasuredEnv['records']['open'] = (options) =>
       observed(env.records.open(options), (storage) => {
         // Change the storage in place, because returning a wrapper would take an `await`.
         Object.assign(storage, this.#watchStorage(name, replacing(storage, {})));

@@ -3,8 +3,8 @@ import { DATA_KEYS, decodeDataKey } from '../../core/version/data-key.js';
 import { decodeRecord } from '../../core/version/record-codec.js';
 import type { StoredRecord } from '../../core/version/record.js';
 import { compareVersions, formatVersion } from '../../core/version/version.js';
-import type { NodeEnv } from '../../env/env.js';
 import type { BatchOperation, RecordStorage } from '../../env/storage.js';
+import type { MeasuredEnv } from '../../measures/thread-sampler.js';
 import { utf8Decode } from '../../stdx/bytes.js';
 import {
   isExpiredValue,
@@ -69,7 +69,7 @@ export class WatermarkWatch {
   }
 
   /** Wraps a node's env to observe its writes. */
-  watch({ machine }: NodeRun, env: NodeEnv): NodeEnv {
+  watch({ machine }: NodeRun, env: MeasuredEnv): MeasuredEnv {
     const records = watchedRecords(env.records, (storage) => this.#watchStorage(machine, storage));
     return { ...env, records };
   }

@@ -1,4 +1,4 @@
-import { BUDGET } from '../../pacing/pace-limits.js';
+import { BUDGET } from '../../core/pace-limits.js';
 import { getOrAdd } from '../../stdx/maps.js';
 import type { NodeRun } from '../node-run.js';
 import type { Findings } from './findings.js';

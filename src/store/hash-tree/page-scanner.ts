@@ -1,7 +1,7 @@
 import { KvError } from '../../core/errors.js';
+import { PACE } from '../../core/pace-limits.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
 import type { HeadEntry, KeyRange, RecordStorage, StorageEntry } from '../../env/storage.js';
-import { PACE } from '../../pacing/pace-limits.js';
 import { Pacer, type PacerEnv } from '../../pacing/pacer.js';
 import { asError } from '../../stdx/as-error.js';
 import { checkServed, writeSystemKeys } from '../background-store.js';

@@ -1,9 +1,9 @@
+import { PACE } from '../../core/pace-limits.js';
 import type { MigrationFigures } from '../../core/views/log-views.js';
 import type { NodeEnv } from '../../env/env.js';
 import { pause } from '../../env/pause.js';
 import type { KeyRange, Storage } from '../../env/storage.js';
 import { TaskGroup } from '../../env/task-group.js';
-import { PACE } from '../../pacing/pace-limits.js';
 import { Pacer } from '../../pacing/pacer.js';
 import { asError } from '../../stdx/as-error.js';
 import { backoffMs } from '../../stdx/backoff.js';

@@ -1,4 +1,5 @@
 import { expected, KvError } from '../../core/errors.js';
+import { PACE, type Pace } from '../../core/pace-limits.js';
 import { RING_SIZE } from '../../core/ring/token.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
 import {
@@ -16,7 +17,6 @@ import { pause } from '../../env/pause.js';
 import type { Disk, LogUpkeep } from '../../env/storage.js';
 import { StoreDamage } from '../../env/store-damage.js';
 import { TaskGroup } from '../../env/task-group.js';
-import { PACE, type Pace } from '../../pacing/pace-limits.js';
 import { Pacer } from '../../pacing/pacer.js';
 import { toHex } from '../../stdx/bytes.js';
 import { midSentence } from '../../stdx/wording.js';

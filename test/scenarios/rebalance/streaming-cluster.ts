@@ -1,7 +1,7 @@
 import { KvError } from '../../../src/core/errors.js';
 import type { RepairReply, SentCopy } from '../../../src/core/repair/repair-messages.js';
-import type { NodeEnv } from '../../../src/env/env.js';
 import type { PeerHandler } from '../../../src/env/transport.js';
+import type { MeasuredEnv } from '../../../src/measures/thread-sampler.js';
 import type { ClusterObserver } from '../../../src/sim/sim-cluster.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import type { ChangingCluster } from '../../support/cluster/changing-cluster.js';
@@ -13,7 +13,10 @@ export class StreamCounter implements ClusterObserver {
   /** Requests for a report, by the node that got them. */
   readonly reports = new Map<string, number>();
 
-  launched({ machine }: { readonly machine: { readonly name: string } }, env: NodeEnv): NodeEnv {
+  launched(
+    { machine }: { readonly machine: { readonly name: string } },
+    env: MeasuredEnv,
+  ): MeasuredEnv {
     const { transport } = env;
     return {
       ...env,

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { WorkClass } from '../../../src/pacing/pace-limits.js';
+import type { WorkClass } from '../../../src/core/pace-limits.js';
 import { favourClients } from '../../support/cluster/favour.js';
 import { FeedCluster, SHOP } from '../../support/feed/feed-cluster.js';
 import { collect } from '../../support/scan/scan-cluster.js';

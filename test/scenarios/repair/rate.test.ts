@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
+import { PACE } from '../../../src/core/pace-limits.js';
 import { DATA_KEYS } from '../../../src/core/version/data-key.js';
-import { PACE } from '../../../src/pacing/pace-limits.js';
 import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
 import { favourClients } from '../../support/cluster/favour.js';

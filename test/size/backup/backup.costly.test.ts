@@ -8,9 +8,9 @@ import {
 } from '../../../src/core/backup/manifest.js';
 import { canonicalJson } from '../../../src/core/metadata/canonical-json.js';
 import { encodeSnapshot } from '../../../src/core/metadata/metadata-codec.js';
+import { PACE } from '../../../src/core/pace-limits.js';
 import { pause } from '../../../src/env/pause.js';
 import { eachTurn } from '../../../src/host/turn.js';
-import { PACE } from '../../../src/pacing/pace-limits.js';
 import { Pacer } from '../../../src/pacing/pacer.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { SimProcess } from '../../../src/sim/sim-process.js';

@@ -1,5 +1,5 @@
-import type { NodeEnv } from '../../../src/env/env.js';
 import type { PeerLink } from '../../../src/env/transport.js';
+import type { MeasuredEnv } from '../../../src/measures/thread-sampler.js';
 import type { NodeRun } from '../../../src/sim/node-run.js';
 import { replacing } from '../../../src/sim/run/replacing.js';
 import type { SimCluster } from '../../../src/sim/sim-cluster.js';
@@ -9,7 +9,7 @@ export type LinkFault = (link: PeerLink, run: NodeRun) => Partial<PeerLink>;
 
 /** Returns a function that prepares a cluster, before it boots, to apply faults to every link. */
 export function faultyLinks(...faults: readonly LinkFault[]): (cluster: SimCluster) => void {
-  const launched = (run: NodeRun, env: NodeEnv): NodeEnv => ({
+  const launched = (run: NodeRun, env: MeasuredEnv): MeasuredEnv => ({
     ...env,
     transport: replacing(env.transport, {
       link: (address) =>

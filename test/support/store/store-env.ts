@@ -1,6 +1,6 @@
-import type { NodeEnv } from '../../../src/env/env.js';
 import type { Disk, RecordDisk } from '../../../src/env/storage.js';
 import { LatencyMeter } from '../../../src/measures/latency-meter.js';
+import type { MeasuredEnv } from '../../../src/measures/thread-sampler.js';
 import { LogRecorder, MetricsRecorder } from '../../../src/sim/recorders.js';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';
 import { LogDisk } from '../../../src/store/log/log-disk.js';
@@ -19,7 +19,7 @@ const SMALL = { cacheBytes: 1 << 20, writeBufferBytes: 128 * 1024, maxFileBytes:
 let seed = 1;
 
 type StoreEnv = Pick<
-  NodeEnv,
+  MeasuredEnv,
   'clock' | 'random' | 'disk' | 'records' | 'meter' | 'metrics' | 'log' | 'buggify'
 >;
 

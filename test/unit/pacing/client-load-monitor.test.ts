@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
+import { BUDGET } from '../../../src/core/pace-limits.js';
 import {
   ClientLoadMonitor,
   type ClientLoadMonitorParts,
 } from '../../../src/pacing/client-load-monitor.js';
-import { BUDGET } from '../../../src/pacing/pace-limits.js';
 import { clusterOfSize } from '../../support/metadata/states.js';
 
 const { min } = BUDGET.favour.balanced;

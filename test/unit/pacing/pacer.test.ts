@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import type { Pace } from '../../../src/core/pace-limits.js';
 import { pause } from '../../../src/env/pause.js';
 import { eachTurn } from '../../../src/host/turn.js';
-import type { Pace } from '../../../src/pacing/pace-limits.js';
 import { Pacer } from '../../../src/pacing/pacer.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { SimProcess } from '../../../src/sim/sim-process.js';

@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
+import { PACE, type BUDGET, type WorkClass } from '../../../src/core/pace-limits.js';
 import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
 import { pause } from '../../../src/env/pause.js';
 import { TaskGroup } from '../../../src/env/task-group.js';
 import { eachTurn } from '../../../src/host/turn.js';
 import { LatencyMeter } from '../../../src/measures/latency-meter.js';
 import { ClientLoadMonitor } from '../../../src/pacing/client-load-monitor.js';
-import { PACE, type BUDGET, type WorkClass } from '../../../src/pacing/pace-limits.js';
 import { Pacer } from '../../../src/pacing/pacer.js';
 import { UpkeepPacer } from '../../../src/pacing/upkeep-pacer.js';
 import { WorkScheduler } from '../../../src/pacing/work-scheduler.js';

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
+import { BUDGET, PACE, UPKEEP, type UpkeepPace } from '../../../src/core/pace-limits.js';
 import { pause } from '../../../src/env/pause.js';
 import { eachTurn } from '../../../src/host/turn.js';
 import { LatencyMeter } from '../../../src/measures/latency-meter.js';
-import { BUDGET, PACE, UPKEEP, type UpkeepPace } from '../../../src/pacing/pace-limits.js';
 import { UpkeepPacer } from '../../../src/pacing/upkeep-pacer.js';
 import { WorkScheduler } from '../../../src/pacing/work-scheduler.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';

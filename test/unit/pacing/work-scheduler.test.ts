@@ -1,9 +1,10 @@
 import { expect, it } from 'vitest';
+import { BUDGET, WORK } from '../../../src/core/pace-limits.js';
+import type { TurnRequest } from '../../../src/env/background.js';
 import { pause } from '../../../src/env/pause.js';
 import { eachTurn } from '../../../src/host/turn.js';
 import { AT, LatencyMeter } from '../../../src/measures/latency-meter.js';
-import { BUDGET, WORK } from '../../../src/pacing/pace-limits.js';
-import { inTurn, WorkScheduler, type TurnRequest } from '../../../src/pacing/work-scheduler.js';
+import { inTurn, WorkScheduler } from '../../../src/pacing/work-scheduler.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { SimProcess } from '../../../src/sim/sim-process.js';
 

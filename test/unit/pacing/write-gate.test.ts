@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { BUDGET, type FedBacklog } from '../../../src/pacing/pace-limits.js';
+import { BUDGET, type FedBacklog } from '../../../src/core/pace-limits.js';
 import { WriteGate } from '../../../src/pacing/write-gate.js';
 
 const { from, maxGapMs } = BUDGET.slowWrites;

@@ -1,7 +1,7 @@
 import { beforeEach, expect, it } from 'vitest';
 import { expected } from '../../../src/core/errors.js';
+import { PACE } from '../../../src/core/pace-limits.js';
 import { eachTurn } from '../../../src/host/turn.js';
-import { PACE } from '../../../src/pacing/pace-limits.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { SimProcess } from '../../../src/sim/sim-process.js';
 import { hashHeads } from '../../../src/store/hash-tree/range-scan.js';

@@ -1,12 +1,12 @@
 import { constants, lstat, open, rename, rm, stat } from 'node:fs/promises';
 import { crc32 } from 'node:zlib';
 import { KvError } from '../../../core/errors.js';
+import { BUDGET } from '../../../core/pace-limits.js';
 import type { Transfer } from '../../../env/backup-files.js';
 import { COPY_SUFFIX, PRIVATE_FILE } from '../../../host/backup/layout.js';
 import { UncachedFile } from '../../../host/backup/uncached-file.js';
 import { unlessMissing } from '../../../host/file-errors.js';
 import { CHUNK_BYTES, SYNC_BYTES } from '../../../host/objects/directory-store.js';
-import { BUDGET } from '../../../pacing/pace-limits.js';
 
 interface Copy {
   readonly source: string;

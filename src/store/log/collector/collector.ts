@@ -1,10 +1,10 @@
 import { KvError } from '../../../core/errors.js';
+import { PACE, type Pace } from '../../../core/pace-limits.js';
 import { isReceiptKey } from '../../../core/serial/state-format.js';
 import type { LogFigures } from '../../../core/views/log-views.js';
 import type { NodeEnv } from '../../../env/env.js';
 import type { LogFolder, LogRoom } from '../../../env/storage.js';
 import { TaskGroup } from '../../../env/task-group.js';
-import { PACE, type Pace } from '../../../pacing/pace-limits.js';
 import { Pacer } from '../../../pacing/pacer.js';
 import { asError } from '../../../stdx/as-error.js';
 import { Deferred } from '../../../stdx/deferred.js';

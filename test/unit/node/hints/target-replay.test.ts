@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { PACE } from '../../../../src/core/pace-limits.js';
 import { NEXT_RATE } from '../../../../src/node/hints/target-replay.js';
-import { PACE } from '../../../../src/pacing/pace-limits.js';
 
 const { taken: faster, later: noFasterThanFirst, refused: slower } = NEXT_RATE;
 const paces = fc.integer({ min: PACE.hintRate.min, max: PACE.hintRate.max });

@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { splitRuns } from '../../../../src/core/hash-tree/leaf-runs.js';
+import { BUDGET, PACE, UPKEEP } from '../../../../src/core/pace-limits.js';
 import { REPAIR_LIMITS } from '../../../../src/core/repair/repair-limits.js';
 import { SLOT_COUNT } from '../../../../src/core/ring/token.js';
 import { PurgeRuns, type PurgeEnd } from '../../../../src/node/repair/purge-run.js';
-import { BUDGET, PACE, UPKEEP } from '../../../../src/pacing/pace-limits.js';
 import { UpkeepPacer } from '../../../../src/pacing/upkeep-pacer.js';
 import { ReadLimit } from '../../../../src/store/read-limit.js';
 import { StoreUnderTest } from '../../../support/store/store-harness.js';

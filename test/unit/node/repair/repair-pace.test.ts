@@ -1,10 +1,10 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { KvError } from '../../../../src/core/errors.js';
+import { PACE } from '../../../../src/core/pace-limits.js';
 import { REPAIR_LIMITS } from '../../../../src/core/repair/repair-limits.js';
 import type { ClientLoad, RepairRequestBody } from '../../../../src/core/repair/repair-messages.js';
 import { RepairPace } from '../../../../src/node/repair/repair-pace.js';
 import type { RepairPartner } from '../../../../src/node/repair/repair-partner.js';
-import { PACE } from '../../../../src/pacing/pace-limits.js';
 
 const APPLY: RepairRequestBody = { kind: 'apply', copies: [], drops: [] };
 const COMPLETE: RepairRequestBody = {

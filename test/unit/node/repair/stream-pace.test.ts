@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { LIMITS } from '../../../../src/core/limits.js';
+import { PACE } from '../../../../src/core/pace-limits.js';
 import { REPAIR_LIMITS } from '../../../../src/core/repair/repair-limits.js';
 import { eachTurn } from '../../../../src/host/turn.js';
 import { LinkWindow } from '../../../../src/node/repair/link-window.js';
@@ -10,7 +11,6 @@ import {
   sourceLimit,
   streamLimit,
 } from '../../../../src/node/repair/stream-pace.js';
-import { PACE } from '../../../../src/pacing/pace-limits.js';
 import { Scheduler } from '../../../../src/sim/scheduler.js';
 import { SimProcess } from '../../../../src/sim/sim-process.js';
 

@@ -1,4 +1,4 @@
-// These numbers are frozen. pacing.md shows how they act together.
+// These numbers are frozen. src/pacing/pacing.md shows how they act together.
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
