@@ -70,4 +70,4 @@ export {
   watermarkKey,
   WATERMARKS,
 } from '../system-keys.js';
-export { TOMBSTONE_KINDS, type TombstoneKind } from '../tombstone-kinds.js';
+export type { TombstoneKind } from '../tombstone-kinds.js';
