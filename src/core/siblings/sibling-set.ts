@@ -50,6 +50,13 @@ export interface SiblingWrite {
  */
 export const RECEIPTS_KEPT = 32;
 
+/**
+ * A dot whose counter is at least this is **timely**: its owner would have refused it once the next
+ * owner had been asked. Of a put's dots, the newest timely one is therefore what its writer was told.
+ * Stored sets also have dots without that mark.
+ */
+export const TIMELY_LOGICAL = 0x8000;
+
 export const EMPTY_SET: SiblingSet = { clock: [], values: [], receipts: [] };
 
 /** Whether the clock includes the dot. */
@@ -107,10 +114,11 @@ export function applyWrite(
   };
 }
 
-/** Returns the newest dot of a put that the set has already applied, if it still remembers the put. */
+/** Returns the dot under which readers see a put, if the set has applied it and still remembers it. */
 export function dotOfRequest(set: SiblingSet, request: string): Version | undefined {
   const isCopy = (one: Receipt): boolean => one.request === request;
-  return (set.values.findLast(isCopy) ?? set.receipts.findLast(isCopy))?.dot;
+  const copies = (set.values.some(isCopy) ? set.values : set.receipts).filter(isCopy);
+  return (copies.findLast(isTimely) ?? copies[0])?.dot;
 }
 
 /** Drops expired values. The clock still covers their dots, so no merge restores them. */
@@ -121,7 +129,7 @@ export function withoutExpired(set: SiblingSet, nowMs: number): SiblingSet {
 
 /**
  * Returns the values that a reader sees, oldest first. A put that was retried on another owner has
- * several dots. It appears once, under the newest, which is the one that its writer was told. It does
+ * several dots. It appears once, under the newest timely one, or else the oldest. It does
  * not appear at all when any of its dots was replaced or has expired.
  */
 export function visibleValues(set: SiblingSet, nowMs: number, formerMs = 0): readonly Sibling[] {
@@ -131,6 +139,7 @@ export function visibleValues(set: SiblingSet, nowMs: number, formerMs = 0): rea
   const byRequest = new Map<string, Sibling>();
   for (const one of withoutReplacedRetries(live, [...set.receipts, ...set.values])) {
     const older = byRequest.get(one.request);
+    if (older !== undefined && !isTimely(one)) continue;
     byRequest.delete(one.request);
     // The older copy expires first, and ends both.
     byRequest.set(one.request, older === undefined ? one : { ...older, dot: one.dot });
@@ -154,6 +163,10 @@ function withoutReplacedRetries(
   const gone = known.filter(({ dot }) => !hasDot(values, dot));
   const replaced = new Set(gone.map(({ request }) => request));
   return values.filter(({ request }) => !replaced.has(request));
+}
+
+function isTimely({ dot }: Receipt): boolean {
+  return dot.logical >= TIMELY_LOGICAL;
 }
 
 function isExpired({ expiresAtMs }: Sibling, nowMs: number): boolean {

@@ -2,6 +2,7 @@ import { badUsage, KvError } from '../../core/errors.js';
 import type { AssignRequest } from '../../core/messages.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { decodeSiblingWrite } from '../../core/siblings/set-codec.js';
+import { TIMELY_LOGICAL } from '../../core/siblings/sibling-set.js';
 import type { HlcService } from '../../core/version/hlc.js';
 import type { RecordHead, StoredRecord } from '../../core/version/record.js';
 import type { Clock } from '../../env/clock.js';
@@ -27,7 +28,7 @@ export interface AssigningStore {
 interface AssignParts {
   readonly clock: Clock;
   readonly store: AssigningStore;
-  readonly hlc: Pick<HlcService, 'issue'>;
+  readonly hlc: Pick<HlcService, 'issue' | 'observe'>;
   readonly expiry: ExpiryClock;
   readonly isReadElsewhere?: ((namespace: number, token: number) => boolean) | undefined;
   readonly isCopy?: (() => boolean) | undefined;
@@ -72,7 +73,10 @@ export function assignDot(
       // A dot above the next owner's would replace the version that the client is told.
       if (reservedMs !== undefined && deadlineMs - clock.monotonicMs() < reservedMs)
         throw new KvError('KV_OVERLOADED', 'the write waited until another owner was asked');
-      return store.siblings.dotOf(hlc.issue('order'), token);
+      const { ms, logical, writerHi, writerLo } = hlc.issue('order');
+      const timely = { ms, logical: Math.max(logical, TIMELY_LOGICAL), writerHi, writerLo };
+      hlc.observe(timely);
+      return store.siblings.dotOf(timely, token);
     },
   });
   const query = { namespace, token, key, deadlineMs };

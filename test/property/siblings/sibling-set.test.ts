@@ -10,8 +10,10 @@ import {
 } from '../../../src/core/siblings/set-codec.js';
 import {
   applyWrite,
+  dotOfRequest,
   EMPTY_SET,
   mergeSets,
+  TIMELY_LOGICAL,
   visibleValues,
   withoutExpired,
   type SiblingSet,
@@ -141,6 +143,16 @@ it('a put that two owners applied is read once, and is gone when either copy is 
     dotOf(3, 1),
   );
   expect(visibleValues(mergeSets(first, deleted), 0)).toEqual([]);
+});
+
+it.each([
+  ['the newest, if that is timely', TIMELY_LOGICAL, 1],
+  ['the oldest, if they were stored without that mark', 0, 0],
+])('a put with two dots shows %s', (_, logical, shown) => {
+  const dots = [1, 2].map((n) => ({ ms: n, logical, writerHi: 0, writerLo: n }));
+  const set = dots.map((dot) => applyWrite(EMPTY_SET, PUT, dot)).reduce(mergeSets);
+  expect(visibleValues(set, 0).map(({ dot }) => dot)).toEqual([dots[shown]]);
+  expect(dotOfRequest(set, PUT.request)).toEqual(dots[shown]);
 });
 
 it.each([undefined, new Uint8Array(0), Uint8Array.of(9)])(
