@@ -117,7 +117,7 @@ async function storeBytes(engine: StoreEngine): Promise<number> {
 }
 
 /** The size of all tables. */
-export function tableBytes({ levels }: StorageFigures): number {
+function tableBytes({ levels }: StorageFigures): number {
   return levels.reduce((sum, { bytes }) => sum + bytes, 0);
 }
 
