@@ -51,7 +51,6 @@ export function featuresOf(release: Release): readonly Feature[] {
 }
 
 export const LAST_RELEASE = RELEASE_NAMES.at(-1) as Release;
-export const RELEASE_0_3_0 = RELEASES['0.3.0'];
 
 /**
  * The launcher starts servers from a bundle since 0.4.0, and most commands since 0.5.0. This runs the
