@@ -183,13 +183,13 @@ const kv = {
   rules: { 'no-message-search': noMessageSearch, 'no-packed-declaration': noPackedDeclaration },
 };
 
-/** These read the messages of older releases, or of oclif, TOML, LevelDB and the system. */
+/** These read the messages of oclif, TOML, LevelDB and the system. */
 const readOthersMessages = [
-  'src/core/older-sentences.ts',
   'src/cli/{kv-help,errors/usage-error,data/file-errors}.ts',
   'src/host/{config-file,descriptors,full-disk,secret-file}.ts',
   'src/store/io/level/level-errors.ts',
-  // The wording of its note is a stored format.
+  // The wording of what these have stored is a format.
+  'src/node/identity/start-log.ts',
   'src/store/loss/run-note.ts',
 ];
 

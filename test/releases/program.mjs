@@ -1,8 +1,6 @@
 // node program.mjs ENDPOINTS RELEASE: uses each feature with the installed library.
 import assert from 'node:assert/strict';
 import * as library from 'kv';
-import { GrpcClientTransport } from 'kv/grpc';
-import { systemEnv } from 'kv/system-env';
 
 const [endpoints, release] = process.argv.slice(2);
 const timeoutMs = 30_000;
@@ -24,13 +22,13 @@ async function collect(items, map) {
 /** What a program does with each feature. */
 const USES = {
   async lww() {
-    const env = systemEnv();
+    const env = library.systemEnv();
     const kv = new library.KvClient({
       endpoints: endpoints.split(',').map((one) => {
         const [host, port] = one.split(':');
         return { host, port: Number(port) };
       }),
-      transport: new GrpcClientTransport(env),
+      transport: new library.GrpcClientTransport(env),
       timeoutMs,
       ...env,
     });

@@ -15,7 +15,7 @@ export const EVENT_KINDS = [
 ] as const;
 
 /** A peer's new state in a gossip event, or whether a metadata event is about a plan. */
-export type EventReason = 'up' | 'suspect' | 'down' | 'restarted' | 'plan' | 'entry';
+type EventReason = 'up' | 'suspect' | 'down' | 'restarted' | 'plan' | 'entry';
 
 /** An entry in a node's event log. */
 export interface EventView {

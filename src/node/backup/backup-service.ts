@@ -262,7 +262,7 @@ export class BackupService {
     });
   }
 
-  async #send({ nodeId, name }: NamedNode, request: PartRequest): Promise<PartReply> {
+  async #send({ nodeId }: NamedNode, request: PartRequest): Promise<PartReply> {
     if (nodeId === this.#env.ownId) return await this.#handle(request);
     const call = { method: PART_METHOD, request: encodePartMessage(request), order: false };
     const reply = await this.#env.forwarder.forward(

@@ -190,7 +190,7 @@ function absences(replies: readonly Reply[], sinceMs: number): readonly Suspect[
 }
 
 function isNoise(sighting: Sighting, all: readonly Sighting[], sinceMs: number): boolean {
-  const { cause, nodes, figures, delayMs } = sighting.suspect;
+  const { cause, nodes, delayMs } = sighting.suspect;
   const others = all.map((one) => one.suspect).filter((one) => one.cause !== cause);
   // Cores that all nodes share are short now and then, as at each start. That is no incident,
   // unless its absence would leave the blame with a lesser cause.

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { NAMESPACE_MODES } from '../../../src/core/metadata/cluster-metadata.js';
 import { changeFromMessage, changeToMessage } from '../../../src/rpc/wire/namespace-message.js';
-import { BootedCluster } from '../../support/cluster/booted-cluster.js';
+import type { BootedCluster } from '../../support/cluster/booted-cluster.js';
 import { addNamespace, BackupDir, loggedCluster } from '../../support/restore/backup-dir.js';
 import { restore } from '../../support/restore/run-restore.js';
 

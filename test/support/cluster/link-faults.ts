@@ -34,7 +34,7 @@ export const loseHints: LinkFault = (link) => ({
 });
 
 /** A link that forwards every call, as a base for overriding some of them. */
-export function delegatingLink(link: PeerLink): PeerLink {
+function delegatingLink(link: PeerLink): PeerLink {
   return {
     address: link.address,
     state: () => link.state(),

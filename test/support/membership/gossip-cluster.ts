@@ -134,8 +134,7 @@ export class GossipCluster {
 
   #arrived(request: ControlRequest): ControlRequest {
     this.requests += 1;
-    if (request.kind !== 'gossip-digests' || this.hasTags)
-      return request;
+    if (request.kind !== 'gossip-digests' || this.hasTags) return request;
     return { ...request, digests: request.digests.map((one) => ({ ...one, factsTag: undefined })) };
   }
 

@@ -221,8 +221,11 @@ export class SerialCluster extends BootedCluster {
     link.forward = ({ request, remainingMs, targets }, done) => {
       if (targets.length === 0) forward({ request, remainingMs, targets }, done);
       else link.data(request, remainingMs, done);
-      for (const target of targets)
-        this.#steeredLinks.get(`${from} ${target.nodeId}`)!.data(request, remainingMs, target.done);
+      for (const target of targets) {
+        const direct = this.#steeredLinks.get(`${from} ${target.nodeId}`);
+        assert(direct !== undefined, `${from} has a link to each replica`);
+        direct.data(request, remainingMs, target.done);
+      }
     };
     const route = `${from} ${link.address.host}`;
     this.#senders.set(route, link.data.bind(link));
