@@ -68,7 +68,7 @@ export class SmallCluster {
     };
     await expect
       .poll(async () => {
-        await Promise.all(Array.from({ length: AT_ONCE }, write));
+        if (await this.put(valueBytes)) await Promise.all(Array.from({ length: AT_ONCE }, write));
         return ++refused >= REFUSED_ROUNDS || this.log.includes('KV_STORE_FAILED');
       }, PATIENCE)
       .toBe(true);
