@@ -115,6 +115,8 @@ export const WAYS = {
       await writeAll(node, (record) => node.put(record));
       await node.forEach('doomed', (record) => node.put(record));
     },
+    // A running node may collect this garbage before it has seen that its disk is full.
+    startsFull: true,
     take: (node) => node.kv('compact'),
   },
   'deleting a backup': {
