@@ -84,7 +84,7 @@ export class Workload {
     const kind = this.kindOf(n);
     if (kind === 'insert') return this.#insert();
     const key = this.#chooseKey();
-    if (kind === 'read') return this.#read(key, this.#client);
+    if (kind === 'read') return this.#read(key);
     if (kind === 'scan') return this.#scan(key);
     // Without the context of a read, each write would add a sibling.
     return this.#verifier.write(key, (value) =>
@@ -94,9 +94,10 @@ export class Workload {
     );
   };
 
-  async #read(key: number, from: Pick<KvClient, 'get'>): Promise<GetResult> {
+  async #read(key: number, t?: { get(key: string): Promise<GetResult> }): Promise<GetResult> {
     const watermark = this.#verifier.watermark(key);
-    const result = await from.get(this.#nameOf(key), this.#reading);
+    const name = this.#nameOf(key);
+    const result = await (t?.get(name) ?? this.#client.get(name, this.#reading));
     this.#reject(key, this.#verifier.check(key, result.values, watermark));
     return result;
   }
@@ -109,7 +110,7 @@ export class Workload {
         (t) => this.#read(key, t).then(() => t.put(name, value)),
         this.#writing,
       );
-    const { context } = await this.#read(key, this.#client);
+    const { context } = await this.#read(key);
     return await this.#client.put(name, value, { context, ...this.#writing });
   }
 
