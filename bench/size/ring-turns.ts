@@ -114,6 +114,7 @@ class ChangingNode {
     this.#client = new RingCopy({
       clock: { ...clock, monotonicMs: () => clock.monotonicMs() + this.#clientAheadMs },
       fetch: () => nextTurn({ by: { endpoint: {} }, view: this.#cluster.admin.describe() }),
+      routesByToken: true,
       taken: () => this.#onRing(),
     } as unknown as RingCopyParts);
   }

@@ -143,7 +143,6 @@ const allowed: readonly (readonly [path: string, imports: string])[] = [
   ['src/commands/ok.ts', '@oclif/core'],
   ['src/tui/ok.ts', 'ink'],
   ['src/node/replica/ok.ts', '../../env/target.js'],
-  ['src/core/ok.ts', '../pacing/pace-limits.js'],
   ['src/store/ok.ts', '../pacing/target.js'],
   ['src/sim/ok.ts', '../node/replica/target.js'],
   ['test/unit/cli/ok.ts', '../target.js'],

@@ -372,10 +372,17 @@ export const SIX_NODES: FakeCluster = {
   hints: { n4: { count: 99_400, bytes: 241_000_000, oldestS: 192 } },
   events: [
     fakeEvent(1, 600, { message: 'n6 joins with 128 vnodes', kind: 'metadata' }),
-    fakeEvent(2, 196, { message: 'n4 suspected (phi 1.6)', severity: 'warn' }),
+    fakeEvent(2, 196, {
+      message: 'n4 suspected (phi 1.6)',
+      severity: 'warn',
+      subject: 'n4',
+      reason: 'suspect',
+    }),
     fakeEvent(3, 192, {
       message: 'n4 down: no reply to 1 direct and 3 indirect probes',
       severity: 'bad',
+      subject: 'n4',
+      reason: 'down',
     }),
     fakeEvent(4, 31, { message: 'stream to n4 broke: connection refused', kind: 'transport' }),
   ],

@@ -317,7 +317,14 @@ export const exampleTrace: TraceView = {
   outcome: 'ok',
   readRepair: 'none',
   steps: [
-    { node: 'n4', what: 'read', startMs: 0.1, tookMs: undefined, note: 'not sent: down' },
+    {
+      node: 'n4',
+      what: 'read',
+      startMs: 0.1,
+      tookMs: undefined,
+      note: 'not sent: down',
+      unsent: true,
+    },
     {
       node: 'n2',
       what: 'full read',

@@ -96,7 +96,7 @@ describe("a client's copy of the ring", () => {
     const nodes = clientOf(views);
     expect(await coordinators(nodes)).toEqual(ALL);
     const other = { ...viewOf(['n1', 'n2'], ['n1', 'n2'], 3), clusterId: 'another' };
-    for (const name of ALL) views.set(name, other);
+    for (const name of ALL) views.set(name, { ...other, nodeId: name });
     await nodes.scheduler.advance(OLD_MS);
     expect(await coordinators(nodes)).toEqual(['n1', 'n2']);
   });

@@ -89,10 +89,12 @@ it('a client spares a starved node hedges and probes', async () => {
   const nodes = new ScriptedNodes((sent, number) => (number < 2 ? refusal : acknowledged(sent)), {
     serveMs: 600,
   });
-  await nodes.end(nodes.client.delete(KEY));
-  const first = nodes.client.delete(KEY);
+  // With a level, the client needs no ring, so any `describe` would be a probe.
+  const remove = () => nodes.client.delete(KEY, { level: 'quorum' });
+  await nodes.end(remove());
+  const first = remove();
   await nodes.scheduler.advance(550);
-  await nodes.end(Promise.all([first, nodes.client.delete(KEY)]));
+  await nodes.end(Promise.all([first, remove()]));
   expect([nodes.client.stats().hedges, nodes.described]).toEqual([0, []]);
 });
 

@@ -221,7 +221,11 @@ describe('the jobs view', () => {
     expect(text(bench)).toContain(' no jobs running\n\n no plans, repairs, backups');
     expect(lineOf(bench, /try:/)).toBe(' try: kv repair --dry-run');
     expect(text(bench)).not.toContain('history');
-    const step = { kind: 'metadata', message: 'epoch 9: plan 7: the ring has changed' } as const;
+    const step = {
+      kind: 'metadata',
+      reason: 'plan',
+      message: 'epoch 9: plan 7: the ring has changed',
+    } as const;
     bench.do({
       type: 'events',
       events: [
@@ -244,7 +248,10 @@ describe('the jobs view', () => {
     });
     expect(lines(bench)[3]).toBe(' no jobs running');
     const message = 'epoch 9: plan 7: the ring has changed';
-    bench.do({ type: 'events', events: [fakeEvent(1, 9, { kind: 'metadata', message })] });
+    bench.do({
+      type: 'events',
+      events: [fakeEvent(1, 9, { kind: 'metadata', reason: 'plan', message })],
+    });
     expect(lines(bench)[3]).toBe(' no jobs running   plan 7: the ring has changed');
   });
 
