@@ -107,10 +107,7 @@ export class MirrorSide {
     const hints = ['kv help mirror'];
     if (!isSame || clock.monotonicMs() - this.#describedMs >= maxAgeMs) {
       const described = await this.ask(() => client.describe());
-      if (described.clusterId !== this.cluster.clusterId) {
-        const message = `another cluster has replaced the one with ${this.title}: check the addresses, and repeat the command to learn how to continue`;
-        throw new KvError('KV_CLUSTER_MISMATCH', message, { hints });
-      }
+      this.#refuseOthers([described]);
       this.#nowMs = clusterClock(described, () => clock.wallMs());
       this.#describedMs = clock.monotonicMs();
     }
@@ -137,10 +134,19 @@ export class MirrorSide {
         const { code, message, hints, outcome } = expected(cause);
         const failure = new KvError(code, `${subject()}: ${message}`, { hints, outcome, cause });
         if (onRetry === undefined || !isOutage(expected(cause))) throw failure;
+        // A client that has known only one node does not follow it, and reports an outage.
+        this.#refuseOthers(await this.options.client.clusters());
         onRetry(failure);
         await this.pause(RETRY_MS);
       }
     }
+  }
+
+  /** @throws KvError KV_CLUSTER_MISMATCH if nodes have replied, and all belong to another cluster */
+  #refuseOthers(nodes: readonly { readonly clusterId: string }[]): void {
+    if (nodes.length === 0 || nodes.some((one) => one.clusterId === this.cluster.clusterId)) return;
+    const message = `another cluster has replaced the one with ${this.title}: check the addresses, and repeat the command to learn how to continue`;
+    throw new KvError('KV_CLUSTER_MISMATCH', message, { hints: ['kv help mirror'] });
   }
 
   pause(delayMs: number): Promise<void> {
