@@ -1,5 +1,6 @@
 """Checks examples/python/kv_client.py against the cluster of the quick start, one case a run."""
 
+import os
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
@@ -56,7 +57,7 @@ def lossy_proxy(losses):
 
             return grpc.unary_unary_rpc_method_handler(relay)
 
-    own = Path.home() / ".local/state/kv/dev/certs/nodes/n1"
+    own = Path(os.environ["XDG_STATE_HOME"]) / "kv/dev/certs/nodes/n1"
     server = grpc.server(ThreadPoolExecutor(2), [Relay()])
     credentials = grpc.ssl_server_credentials([read(own / "node.key", own / "node.crt")])
     port = server.add_secure_port("127.0.0.1:0", credentials)
