@@ -60,7 +60,8 @@ A cursor file says what was printed. If the reader of a pipe fails, those change
     const isPiped = !isText && (sink.isFIFO() || sink.isSocket());
     if (isPiped && flags['cursor-file'] !== undefined && !flags['accept-pipe-loss'])
       throw badUsage(
-        'with --cursor-file, changes are lost if the reader of the pipe fails: append the output to a file with >>, copy with kv mirror, or pass --accept-pipe-loss',
+        'with --cursor-file, changes are lost if the reader of the pipe fails: append the output to a file with >>, copy with a mirror, or pass --accept-pipe-loss',
+        { hints: ['kv help mirror'] },
       );
     const file = new CursorFile(flags['cursor-file'], '', sink.isFile() ? syncOutput : undefined);
     const options = { cursor: await file.load(), snapshot, history, ...feedOptions(flags, this) };

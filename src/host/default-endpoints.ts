@@ -62,7 +62,7 @@ export async function refuseTwoDefaults(
   }
   if (!existsSync(file)) return;
   throw badUsage(
-    `two clusters could be meant: one that has appeared at ${address}, and the local one at ${state.nodes[0]?.listen}; name one, for example in KV_ENDPOINTS, or stop the local one with kv dev down`,
+    `two clusters could be meant: one that has appeared at ${address}, and the local one at ${state.nodes[0]?.listen}; name one, for example in KV_ENDPOINTS, or stop the local one`,
   );
 }
 

@@ -160,7 +160,7 @@ function valueMapping(input: Input, table: Table, options: ValueOptions): Mappin
   return (fields) => {
     if ((fields.text(store.lost) ?? '0') === '0') return map(fields);
     throw new Doubt(
-      `kv cannot keep the ${store.name} ${store.lost}: pass --ignore-fields ${store.lost} to store the key without`,
+      `the ${store.name} ${store.lost} cannot be kept: pass --ignore-fields ${store.lost} to store the key without`,
     );
   };
 }

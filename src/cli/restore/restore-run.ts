@@ -483,7 +483,7 @@ function damageOf(
 ): readonly string[] {
   const warnings = corrupt.map(
     ({ node, values }) =>
-      `skipped ${countOf(values, 'corrupt value')} in the data of ${node}; check the backup's disk, and run kv backup verify so that new backups replace the files`,
+      `skipped ${countOf(values, 'corrupt value')} in the data of ${node}; check the backup's disk, and verify the backup so that new backups replace the files`,
   );
   for (const { namespace, whole, unreadableKeys } of namespaces) {
     const { unreadable } = whole;

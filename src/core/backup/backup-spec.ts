@@ -60,7 +60,7 @@ export function checkBackupSpec(spec: BackupSpec): void {
 export function refuseOtherData({ namespaces }: BackupSpec, isAccepted: boolean | undefined): void {
   if (namespaces.length === 0 || isAccepted === true) return;
   throw badUsage(
-    "a backup's files hold the data of all namespaces, whatever -n names: leave out -n, use kv export for one namespace alone, or add --with-other-data",
+    "a backup's files hold the data of all namespaces, whatever -n names: leave out -n, export one namespace alone, or add --with-other-data",
     { hints: [`kv export -n ${namespaces[0]} -o FILE`] },
   );
 }

@@ -86,7 +86,7 @@ function rivalError(name: string, ownCluster: string | undefined, caller: Hello)
     'KV_CLUSTER_MISMATCH',
     `${caller.name}${at} expects ${member} of cluster ${caller.clusterId} at this address, and --init ${what}. ` +
       `If the volume of ${member} is only not mounted, mount it. If it is lost, start the node with ${directory}--join instead of --init, ` +
-      `and run \`kv node replace ${member} --with ${name}\`. ${otherwise}`,
-    { hints: ['kv help node replace'] },
+      `and replace ${member} with ${name}. ${otherwise}`,
+    { hints: [`kv node replace ${member} --with ${name} --dry-run`] },
   );
 }

@@ -37,7 +37,7 @@ describe('a member that was started with --init on an empty directory', () => {
     const cluster = await afterLoss(['n1']);
     const refusal = await cluster.failure(cluster.launch('n1', INIT).up());
     expect(refusal).toMatchObject(MISMATCH);
-    expect(refusal.message).toContain('kv node replace n1 --with n1');
+    expect(refusal.hints).toEqual(['kv node replace n1 --with n1 --dry-run']);
     expect(await cluster.execute('n2', { kind: 'get', key: 'k' })).toMatchObject({ found: true });
     expect(await readIdentity(cluster.machine('n1').disk)).toBeUndefined();
   });

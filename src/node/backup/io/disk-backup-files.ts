@@ -352,7 +352,7 @@ export class DiskBackupFiles implements BackupFiles {
     if (damage === undefined) return;
     throw new KvError(
       'KV_UNAVAILABLE',
-      `segment ${segment.number} of its log ${damage}: run kv compact, or to back it up as it is, delete ${paths.target}${DAMAGED_SUFFIX}`,
+      `segment ${segment.number} of its log ${damage}: compact that node, or to back it up as it is, delete ${paths.target}${DAMAGED_SUFFIX}`,
     );
   }
 
