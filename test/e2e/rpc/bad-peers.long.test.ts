@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { LIMITS } from '../../../src/core/limits.js';
-import { METADATA_FORMAT } from '../../../src/core/metadata/cluster-metadata.js';
+import { WIRE_VERSION } from '../../../src/core/messages.js';
 import { PeerService } from '../../../src/generated/kv/peer/v1/peer.js';
 import { KvService } from '../../../src/generated/kv/v1/kv.js';
 import { encodeHello } from '../../../src/rpc/wire/peer-frame.js';
@@ -44,8 +44,8 @@ async function endedAfter(
   return { code, received: Buffer.concat(stream.received).toString('latin1') };
 }
 
-// A new cluster refuses a peer that cannot read its metadata, before it looks at further frames.
-const HELLO = { ...firstHello('ff'), format: METADATA_FORMAT };
+// A node refuses a peer with another protocol version, before it looks at further frames.
+const HELLO = { ...firstHello('ff'), wireMin: WIRE_VERSION.min, wireMax: WIRE_VERSION.max };
 const GARBAGE = Buffer.alloc(64, 0xff);
 const OVERSIZED = Buffer.alloc(LIMITS.grpcReceiveBytes + 1);
 

@@ -208,7 +208,9 @@ describe('serial mode', () => {
 
   it('sends a key to one owner, and counts each addition once when that owner is killed', async () => {
     const owners: string[] = [];
-    for (let i = 0; i < 60; i++) owners.push((await client.get('hits', accounts)).coordinator);
+    // A traced read needs a coordinator, as a write does.
+    const traced = { trace: true, ...accounts };
+    for (let i = 0; i < 60; i++) owners.push((await client.get('hits', traced)).coordinator);
     // On a busy machine, a few reads avoid the owner because it seems stalled.
     const owner = owners.toSorted()[owners.length / 2]!;
     expect(owners.filter((name) => name === owner).length).toBeGreaterThan(owners.length / 2);
