@@ -51,7 +51,6 @@ it('a client keeps a newer ring that overtakes the one that it is still building
   const taken: number[] = [];
   const copy = new RingCopy({
     routesByToken: true,
-    routesByToken: true,
     endpoints: 1,
     clock,
     fetch: () => Promise.resolve({ by: { endpoint: {} }, view: views.shift() }),
