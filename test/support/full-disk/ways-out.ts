@@ -199,6 +199,10 @@ async function timeOf(
 
 async function writeAll(node: FullNode, write: (record: number) => Promise<void>): Promise<void> {
   await node.forEach('all', write);
+  // The image's large volume flushes one table that the small disk could never rewrite. A compaction
+  // splits that table only if a later one overlaps it.
+  await node.kv('storage flush');
+  await write(0);
   await node.kv('compact');
 }
 
