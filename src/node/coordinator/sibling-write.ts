@@ -68,8 +68,8 @@ interface Attempt extends AttemptProgress {
  * One owner assigns the dot, syncs and returns its whole set. The set is then replicated like any
  * write, with the same levels, fencing and hints. If the owner fails or is slow, the next one is
  * asked. Both may assign a dot, but readers recognise the request id and see the value once,
- * under the newest dot. That must be the version which the client is told. So an owner assigns no dot
- * once the next has been asked, and the last one's response is awaited.
+ * under the newest dot. The put must return that version. So an owner assigns no dot once the next
+ * has been asked, and the coordinator waits for the last one's response.
  */
 export class SiblingWriteOperation implements TimedOperation, Waiter {
   readonly requestKind = 'write';

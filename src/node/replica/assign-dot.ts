@@ -70,7 +70,7 @@ export function assignDot(
     expiry,
     owners: view.ownersOf(found, token).read.length,
     nextDot: () => {
-      // A dot above the next owner's would replace the version that the client is told.
+      // A dot above the next owner's would replace the version that the put returns.
       if (reservedMs !== undefined && deadlineMs - clock.monotonicMs() < reservedMs)
         throw new KvError('KV_OVERLOADED', 'the write waited until another owner was asked');
       const { ms, logical, writerHi, writerLo } = hlc.issue('order');

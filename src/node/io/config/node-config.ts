@@ -134,8 +134,8 @@ export function tlsDirOf({ tlsDir, dataDir }: NodeConfig): string {
 }
 
 /**
- * Refuses guarded listeners without a certificate, before anything is opened. Whoever loads the
- * files checks them, and refuses an empty `--tls-dir`.
+ * Refuses guarded listeners without a certificate, before anything is opened. The files are
+ * checked later, when they are loaded, and an empty `--tls-dir` is refused then.
  * @throws KvError KV_CONFIG_INVALID
  */
 export function requireCertificate(config: NodeConfig): void {
