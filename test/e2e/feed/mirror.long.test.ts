@@ -175,7 +175,7 @@ it('prints what Redis clients change, and exits with 65 at a gap', async () => {
   await kv('namespace alter redis --changes 1h');
   const piped = 'changes -n redis --cursor-file redis.cursor';
   const unsafe = await stage.command(piped.split(' '), { cwd: stage.dir });
-  expect([unsafe.code, unsafe.stderr]).toEqual([2, expect.stringContaining('kv mirror')]);
+  expect([unsafe.code, unsafe.stderr]).toEqual([2, expect.stringContaining('kv help mirror')]);
   const changes = `${piped} --accept-pipe-loss`;
   expect(await kv(changes)).toBe('');
   await redis.call('INCR visits');
