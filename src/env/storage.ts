@@ -126,6 +126,10 @@ export interface Storage {
   figures(): Promise<StorageFigures>;
   /** The size of the tables in each level, from level 0. It never waits for the engine. */
   levelBytes(): readonly number[];
+  /** The size at which a compaction ends a table, and the largest table below levels 0 and 1. */
+  tableSizes(): { readonly tableBytes: number; readonly largestTableBytes: number };
+  /** The space that running compactions take, and give back when they end. */
+  compactingBytes(): Promise<number>;
   /**
    * Flushes memory to tables and compacts a range, dropping overwritten and deleted entries. It
    * cannot be cancelled and does not block reads or writes.
@@ -306,8 +310,11 @@ export interface LogUpkeep {
   /** The garbage above the limit at which writers wait for the collector. */
   excessBytes(): number;
   room(): LogRoom;
-  /** Asks the disk, which brings `room` up to date. */
-  measureRoom(): Promise<void>;
+  /**
+   * Asks the disk, which brings `room` up to date. Near the reserve, it returns the space that the
+   * index's compactions took meanwhile, or undefined if one has ended, because nobody can tell then.
+   */
+  measureRoom(): Promise<number | undefined>;
   /** Whether a removal, sweep or purge may write now, behind the `queuedBytes`. On a nearly full disk they take turns with the collector. */
   admitsUpkeep(queuedBytes?: number): boolean;
   /** The hold that an earlier process persisted. The caller must release it. */

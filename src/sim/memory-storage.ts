@@ -115,6 +115,14 @@ export class MemoryStorage implements Storage {
     return [];
   }
 
+  tableSizes(): ReturnType<Storage['tableSizes']> {
+    return { tableBytes: 0, largestTableBytes: 0 };
+  }
+
+  async compactingBytes(): Promise<number> {
+    return 0;
+  }
+
   async compact(): Promise<void> {
     if (this.#state !== 'open') return await this.#refuse();
     await this.#step('read');

@@ -42,7 +42,8 @@ export interface DiskReserveParts {
 export class DiskReserve {
   readonly #parts: DiskReserveParts;
   readonly #refusals: Counter;
-  #freeBytes = Infinity;
+  /** The free space once the running compaction has ended. The thresholds already leave it room. */
+  #settledBytes = Infinity;
   #isLow = false;
   /** What the disk lacks, whatever free space it reports. */
   #shortage: Shortage | undefined;
@@ -95,10 +96,10 @@ export class DiskReserve {
   fullness(): KvError | undefined {
     if (!this.#isLow || this.#log === undefined)
       return this.#shortage && new KvError('KV_DISK_FULL', SHORTAGES[this.#shortage]);
-    const { reserveBytes } = this.#parts;
-    const { write, resume } = this.#log.room().thresholds;
-    const owed = write > reserveBytes ? `, but compactions need ${formatSize(write)}` : '';
-    const lacking = formatSize(Math.max(1, resume - this.#freeBytes));
+    const { freeBytes, thresholds } = this.#log.room();
+    const { write, resume } = thresholds;
+    const owed = write > this.reserveBytes ? `, but compactions need ${formatSize(write)}` : '';
+    const lacking = formatSize(Math.max(1, resume - freeBytes));
     const backupBytes = this.#pinned?.backupBytes() ?? 0;
     const remedies = [
       'enlarge the volume',
@@ -109,7 +110,7 @@ export class DiskReserve {
     ].filter((remedy) => remedy !== '');
     return new KvError(
       'KV_DISK_FULL',
-      `${formatSize(this.#freeBytes)} free, --disk-reserve is ${formatSize(reserveBytes)}${owed}; writes need ${lacking} more: ${remedies.join(', ')} or lower --disk-reserve`,
+      `${formatSize(freeBytes)} free, --disk-reserve is ${formatSize(this.reserveBytes)}${owed}; writes need ${lacking} more: ${remedies.join(', ')} or lower --disk-reserve`,
     );
   }
 
@@ -133,7 +134,7 @@ export class DiskReserve {
   }
 
   #hasRoom(use: 'move' | 'delete'): boolean {
-    return this.#freeBytes - this.#deletedBytes >= (this.#log?.room().thresholds[use] ?? 0);
+    return this.#settledBytes - this.#deletedBytes >= (this.#log?.room().thresholds[use] ?? 0);
   }
 
   /** Checks free space now, then every few seconds. While it is low, the log collects all its garbage. */
@@ -159,7 +160,9 @@ export class DiskReserve {
     const { env } = this.#parts;
     try {
       const { borrowedBytes } = log.room();
-      await log.measureRoom();
+      const compactingBytes = await log.measureRoom();
+      if (compactingBytes === undefined) this.#settledBytes -= deletedBytes;
+      else this.#settledBytes = log.room().freeBytes + compactingBytes;
       this.#deletedBytes -= deletedBytes;
       this.#setShortage(env.disk.shortage());
       this.#evaluate(log.room(), borrowedBytes);
@@ -190,7 +193,6 @@ export class DiskReserve {
   #evaluate({ freeBytes, thresholds, borrowedBytes }: LogRoom, borrowedBefore: number): void {
     // It may have copied more, or deleted its segment, during the measurement.
     const lent = Math.min(Math.max(borrowedBytes, borrowedBefore), this.#parts.reserveBytes / 2);
-    this.#freeBytes = freeBytes;
     if (!this.#isLow && freeBytes + lent < thresholds.write) {
       this.#isLow = true;
       this.#emitEvent('bad', this.fullness()?.message ?? '');

@@ -61,8 +61,6 @@ export interface LogStorageParts {
   readonly limits: LogLimits;
   /** The free space below which the node rejects writes. */
   readonly reserveBytes: number;
-  /** The size of one table of the index. */
-  readonly maxFileBytes: number;
   readonly hold?: PersistedHold | undefined;
   /** Why the index was rebuilt. */
   readonly rebuilt?: string | undefined;
@@ -183,6 +181,14 @@ export class LogStorage extends LogReads implements RecordStorage, LogUpkeep {
     return this.#parts.index.levelBytes();
   }
 
+  tableSizes(): ReturnType<RecordStorage['tableSizes']> {
+    return this.#parts.index.tableSizes();
+  }
+
+  compactingBytes(): Promise<number> {
+    return this.#parts.index.compactingBytes();
+  }
+
   logFigures(): LogFigures {
     const { table, log, rebuilt } = this.#parts;
     const { bytes, liveBytes } = table.totals;
@@ -262,8 +268,13 @@ export class LogStorage extends LogReads implements RecordStorage, LogUpkeep {
     return this.#collector.room;
   }
 
-  measureRoom(): Promise<void> {
-    return this.#account.measure();
+  async measureRoom(): Promise<number | undefined> {
+    const { freeBytes, thresholds } = this.room();
+    // The index lists its files for this figure.
+    const isNear = freeBytes < 2 * thresholds.write;
+    const before = isNear ? await this.compactingBytes() : 0;
+    await this.#account.measure();
+    return isNear && (await this.compactingBytes()) < before ? undefined : before;
   }
 
   admitsUpkeep(queuedBytes = 0): boolean {

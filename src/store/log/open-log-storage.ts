@@ -300,7 +300,6 @@ async function storageOf(
     log,
     limits,
     reserveBytes: options.reserveBytes ?? 0,
-    maxFileBytes: options.maxFileBytes,
     compression,
     hold: segments.persistedHold(),
     rebuilt,

@@ -1,12 +1,15 @@
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { MIB, PATIENCE } from '../../support/full-disk/full-node.js';
 import { checkPurgeBesideFull } from '../../support/full-disk/purge-beside-full.js';
 import { SmallCluster } from '../../support/full-disk/small-cluster.js';
-import { checkWayOut, SHAPES, WAYS } from '../../support/full-disk/ways-out.js';
+import { checkWayOut, Images, SHAPES, WAYS } from '../../support/full-disk/ways-out.js';
+
+const images = new Images();
+afterAll(() => images.clear());
 
 describe.each(Object.entries(WAYS))('%s brings writes back to a full disk', (name, way) => {
   it.each(Object.entries(SHAPES))('with %s', { timeout: 1_200_000 }, async (column, shape) => {
-    const { roomyMs, fullMs } = await checkWayOut(way, shape);
+    const { roomyMs, fullMs } = await checkWayOut(way, shape, images);
     process.stdout.write(
       `${name}, ${column}: ${Math.round(fullMs)} ms, and ${Math.round(roomyMs)} with room\n`,
     );
@@ -29,7 +32,7 @@ describe('plain puts fill', { timeout: 1_200_000 }, () => {
       process.stdout.write(
         `plain puts, ${mib} MiB: ${cluster.keys.length} keys, at least ${Math.floor(leastBytes / MIB)} MiB free\n`,
       );
-      expect(leastBytes).toBeGreaterThan(0);
+      expect(leastBytes).toBeGreaterThan(2 * MIB);
       await cluster.checkReadsAndDeletes();
       await cluster.kill();
       await cluster.start();

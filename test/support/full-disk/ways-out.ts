@@ -139,6 +139,29 @@ export const WAYS = {
   },
 } as const satisfies Record<string, Way>;
 
+/** The stores that the ways start from. Each is written once, and every run takes a copy. */
+export class Images {
+  readonly #stages: Stage[] = [];
+  readonly #written = new Map<Way['write'], Map<string, Stage>>();
+
+  async of({ write }: Way, shape: Shape): Promise<Stage> {
+    const byShape = this.#written.get(write) ?? new Map<string, Stage>();
+    const known = byShape.get(JSON.stringify(shape));
+    if (known !== undefined) return known;
+    const image = new Stage();
+    this.#stages.push(image);
+    const node = await FullNode.yesterday(image, shape);
+    await (write?.(node) ?? writeAll(node, (record) => node.put(record)));
+    await node.stop();
+    this.#written.set(write, byShape.set(JSON.stringify(shape), image));
+    return image;
+  }
+
+  async clear(): Promise<void> {
+    for (const stage of this.#stages) await stage.clear();
+  }
+}
+
 /**
  * Takes one way out, on a roomy disk and then on a full one. The full node must accept writes again,
  * in at most three times the time in which the roomy one frees as much.
@@ -146,20 +169,14 @@ export const WAYS = {
 export async function checkWayOut(
   way: Way,
   usual: Shape,
+  images: Images,
 ): Promise<{ roomyMs: number; fullMs: number }> {
   const shape = way.shape?.(usual) ?? usual;
-  const image = new Stage();
-  try {
-    const node = await FullNode.yesterday(image, shape);
-    await (way.write?.(node) ?? writeAll(node, (record) => node.put(record)));
-    await node.stop();
-    const roomyMs = await timeOf(way, { image, shape, size: 'roomy' });
-    const fullMs = await timeOf(way, { image, shape, size: 'full' });
-    expect(fullMs).toBeLessThan(3 * roomyMs + POLLS_MS + (way.waitsMs?.(shape) ?? 0));
-    return { roomyMs, fullMs };
-  } finally {
-    await image.clear();
-  }
+  const image = await images.of(way, shape);
+  const roomyMs = await timeOf(way, { image, shape, size: 'roomy' });
+  const fullMs = await timeOf(way, { image, shape, size: 'full' });
+  expect(fullMs).toBeLessThan(3 * roomyMs + POLLS_MS + (way.waitsMs?.(shape) ?? 0));
+  return { roomyMs, fullMs };
 }
 
 async function timeOf(
@@ -199,10 +216,6 @@ async function timeOf(
 
 async function writeAll(node: FullNode, write: (record: number) => Promise<void>): Promise<void> {
   await node.forEach('all', write);
-  // The image's large volume flushes one table that the small disk could never rewrite. A compaction
-  // splits that table only if a later one overlaps it.
-  await node.kv('storage flush');
-  await write(0);
   await node.kv('compact');
 }
 

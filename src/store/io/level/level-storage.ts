@@ -16,10 +16,10 @@ import { syncDirectory } from '../../../host/directories.js';
 import { findingCompactor } from '../../../host/compactor-priority.js';
 import { isIoLate, trackCompaction } from '../../../host/pending-io.js';
 import { sharedDelayMs } from '../../../host/system-clock.js';
-import { compareBytes } from '../../../stdx/bytes.js';
 import { Deferred } from '../../../stdx/deferred.js';
 import type { Eventually } from '../../../stdx/eventually.js';
 import { TaskQueue } from '../../../stdx/task-queue.js';
+import { CompactionSteps } from './compaction-steps.js';
 import { noteDamage, refuseNotedDamage } from './damage-note.js';
 import { flushLog } from './flush-log.js';
 import { failed, openError } from './level-errors.js';
@@ -29,7 +29,6 @@ import { Memtable } from './memtable.js';
 import { isShortage, outlastShortage } from './outlast-shortage.js';
 import { refuseDamagedWriteLog } from './tables/check-tables.js';
 import { LiveTables } from './tables/live-tables.js';
-import type { ListedTable } from './tables/manifest.js';
 import { TableCache } from './tables/table-cache.js';
 import { removeUnlistedTables } from './tables/unlisted-tables.js';
 import { WriteBuffer, type Level } from './write-buffer.js';
@@ -47,8 +46,6 @@ const RESERVE_BYTES_PER_MS = 1024 * 1024;
 const SOONEST_REFRESH_MS = 20;
 /** LevelDB compacts from this many tables in level 0, and from 10 MiB in level 1, 100 in level 2, and so on. */
 const COMPACTS_FROM = { tables: 4, bytes: 1024 * 1024, growth: 10 };
-/** A reserve of fewer tables has room for only one compaction at a time. */
-const ROOMY_TABLES = 40;
 /** The shortest time between two compactions that iterations cause. */
 const PURGE_EVERY_MS = 60_000;
 /** A flush starts at this share of the write buffer, before LevelDB would start its own. */
@@ -86,6 +83,8 @@ export class LevelStorage implements Storage {
   /** The first memtable takes the writes. The others are being flushed. */
   #memtables: readonly Memtable[] = [new Memtable()];
   readonly #flushes = new TaskQueue();
+  readonly #compactions = new TaskQueue();
+  readonly #steps: CompactionSteps;
   readonly #options: StorageOptions;
   readonly #closing = new AbortController();
   /** Set from when LevelDB is closed for a reopening until it has all writes again. */
@@ -119,6 +118,14 @@ export class LevelStorage implements Storage {
       memtables: () => this.#memtables,
       recover: (error, rewrite) => this.#recover(error, rewrite),
       describe: (cause) => failed('write a batch', cause),
+    });
+    this.#steps = new CompactionSteps({
+      path,
+      options,
+      tables,
+      closing: this.#closing.signal,
+      compact: (gte, lt) => this.#compactions.run(() => this.#compactAndRefresh(gte, lt)),
+      touch: (key) => this.#writes.check(key),
     });
     this.#reader = new LevelReader({
       memtables: () => this.#memtables,
@@ -260,6 +267,15 @@ export class LevelStorage implements Storage {
     return bytes;
   }
 
+  tableSizes(): ReturnType<Storage['tableSizes']> {
+    const largestTableBytes = this.#tables.current.largestBytes;
+    return { tableBytes: this.#options.maxFileBytes, largestTableBytes };
+  }
+
+  compactingBytes(): Promise<number> {
+    return this.#tables.extraBytes();
+  }
+
   /** Data blocks decoded and bytes read from tables so far, by lookups and iterations. */
   readCounts(): { readonly blocks: number; readonly bytes: number } {
     return { ...this.#cache.counts };
@@ -270,31 +286,9 @@ export class LevelStorage implements Storage {
     await this.#tables.loaded();
   }
 
-  async compact({ gte, lt }: Pick<KeyRange, 'gte' | 'lt'>): Promise<void> {
+  async compact(range: Pick<KeyRange, 'gte' | 'lt'>): Promise<void> {
     await this.flush();
-    const { reserveBytes = 0, maxFileBytes } = this.#options;
-    const isTight = reserveBytes > 0 && reserveBytes < ROOMY_TABLES * maxFileBytes;
-    if (isTight) await this.#compactTopTables({ gte, lt });
-    if (!isTight || this.#tables.current.runs.some(({ level }) => level > 2))
-      await this.#compactAndRefresh(gte, lt);
-  }
-
-  /**
-   * Pushes down the tables of levels 0 and 1 one at a time. Each may overlap ten below it, and in one
-   * call the files that the first replaces would still be open during the next.
-   */
-  async #compactTopTables({ gte, lt }: Pick<KeyRange, 'gte' | 'lt'>): Promise<void> {
-    const listedIn = (level: number): readonly ListedTable[] =>
-      this.#tables.current.runs
-        .flatMap((run) => (run.level === level ? run.tables : []))
-        .map(({ listed }) => listed);
-    for (const level of [0, 1])
-      for (const { number, firstKey, lastKey } of listedIn(level)) {
-        if (compareBytes(firstKey, lt) >= 0 || compareBytes(lastKey, gte) < 0) continue;
-        const key = compareBytes(firstKey, gte) > 0 ? firstKey : gte;
-        if (listedIn(level).some((one) => one.number === number))
-          await this.#compactAndRefresh(key, key);
-      }
+    await this.#steps.compact(range);
   }
 
   async #compactAndRefresh(gte: Uint8Array, lt: Uint8Array): Promise<void> {
@@ -350,6 +344,8 @@ export class LevelStorage implements Storage {
         await this.#refresh();
       }
       this.#memtables = this.#memtables.filter((memtable) => !frozen.includes(memtable));
+      // Writers wait for the flush, so they cannot outrun these compactions.
+      await this.#steps.forestall();
     });
   }
 

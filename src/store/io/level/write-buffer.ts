@@ -82,10 +82,10 @@ export class WriteBuffer {
   }
 
   /** Makes a dummy write, because only a write reports an error of LevelDB's background work. */
-  check(): Promise<void> {
+  check(unusedKey: Uint8Array = UNUSED_KEY): Promise<void> {
     return this.inTurn(async () => {
       if (this.#failed !== undefined) throw this.#failed;
-      await this.#apply(this.#parts.level.del(UNUSED_KEY));
+      await this.#apply(this.#parts.level.del(unusedKey));
     });
   }
 

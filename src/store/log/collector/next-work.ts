@@ -146,8 +146,8 @@ function isWorthCompacting(snapshot: Snapshot): boolean {
 }
 
 function hasNewEntries({ space, index }: Snapshot, share: number): boolean {
-  const hasTables = space.topBytes + space.lowerBytes > 0;
-  return hasTables && !isBelow(space, 'compact') && index.newBytes >= share * space.freeBytes;
+  const canRun = space.topBytes + space.lowerBytes > 0 && space.freeBytes > space.largestTableBytes;
+  return canRun && !isBelow(space, 'compact') && index.newBytes >= share * space.freeBytes;
 }
 
 export function hasSmallIndex({ topBytes, lowerBytes, reserveBytes }: Space): boolean {

@@ -11,11 +11,10 @@ const LAG_MS = 35_000;
 interface SpaceAccountParts {
   readonly env: { readonly disk: Pick<Disk, 'freeBytes'>; readonly clock: Clock };
   readonly table: Pick<SegmentTable, 'totals' | 'all'>;
-  readonly index: Pick<Storage, 'levelBytes'>;
+  readonly index: Pick<Storage, 'levelBytes' | 'tableSizes'>;
   readonly log: { readonly writtenBytes: number };
-  /** Bytes written to the index since startup, and the size of one of its tables. */
+  /** Bytes written to the index since startup. */
   readonly indexedBytes: () => number;
-  readonly maxFileBytes: number;
   readonly limits: Pick<LogLimits, 'segmentBytes'>;
   readonly reserveBytes: number;
 }
@@ -38,7 +37,7 @@ export class SpaceAccount {
   }
 
   snapshot(): Space {
-    const { table, log, indexedBytes, limits, reserveBytes, maxFileBytes } = this.#parts;
+    const { table, index, log, indexedBytes, limits, reserveBytes } = this.#parts;
     const { freeBytes, topBytes, lowerBytes, logged, indexed } = this.#measured;
     const { min, max } = limits.segmentBytes;
     const newBytes = indexedBytes() - indexed;
@@ -49,7 +48,7 @@ export class SpaceAccount {
       segmentBytes: Math.max(0, Math.min(max, this.#largestBytes) - min),
       topBytes: topBytes + lowerBytes > 0 ? topBytes + newBytes : 0,
       lowerBytes,
-      tableBytes: maxFileBytes,
+      ...index.tableSizes(),
       ...this.work,
     };
   }

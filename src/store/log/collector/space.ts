@@ -9,10 +9,11 @@ export interface Space {
   readonly logBytes: number;
   /** By how much the largest segment exceeds the smallest size, which every reserve can copy. */
   readonly segmentBytes: number;
-  /** Levels 0 and 1 of the index, the levels below them, and the size of one table. */
+  /** Levels 0 and 1 of the index, the levels below them, their usual table and their largest. */
   readonly topBytes: number;
   readonly lowerBytes: number;
   readonly tableBytes: number;
+  readonly largestTableBytes: number;
   /** What the running evacuation has copied. It counts as free, because its segment is about to go. */
   readonly borrowedBytes: number;
   /** What that evacuation will add to the index. */
@@ -25,6 +26,8 @@ export interface Space {
 
 /** A compaction keeps a table and those below it. LevelDB may add more of the upper level, which the top covers. */
 const COMPACTED_TABLES = 12;
+/** More compactions may follow before the replaced tables are closed. A small index has fewer. */
+const FOLLOWING = { tables: 24, share: 1 / 5 };
 /** The share of the reserve that is left to deletes and upkeep, however much the collector needs. */
 const FREEING_SHARE = 1 / 4;
 const MIN_WORKING_BYTES = 16 * 1024 * 1024;
@@ -37,13 +40,15 @@ const ROUND_SHARE = 1 / 4;
 
 /** Returns the free space that each kind of work needs. Whatever stops leaves room for the rows below it (ADR 0047). */
 export function thresholdsOf(space: Space): SpaceThresholds {
-  const { reserveBytes: reserve, topBytes, lowerBytes, tableBytes } = space;
+  const { reserveBytes: reserve, topBytes, lowerBytes, tableBytes, largestTableBytes } = space;
   // A small log needs only a part of a large reserve.
   const working = Math.min(reserve, Math.max(MIN_WORKING_BYTES, space.logBytes));
-  const compaction = topBytes + Math.min(lowerBytes, COMPACTED_TABLES * tableBytes);
+  const rewritten = (COMPACTED_TABLES - 1) * tableBytes + Math.max(tableBytes, largestTableBytes);
+  const compaction = topBytes + Math.min(lowerBytes, rewritten);
   const needed = compaction + space.segmentBytes / copyShareOf(space);
   const freeing = FREEING_SHARE * reserve;
-  const write = reserve === 0 ? 0 : Math.max(reserve, needed + freeing);
+  const following = Math.min(FOLLOWING.share * lowerBytes, FOLLOWING.tables * tableBytes);
+  const write = reserve === 0 ? 0 : Math.max(reserve, needed + following + freeing);
   const collector = Math.min(needed, reserve - freeing) + Math.min(space.comingBytes, freeing);
   const index = Math.min(compaction, reserve - freeing);
   return {

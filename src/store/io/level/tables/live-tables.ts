@@ -1,7 +1,9 @@
-import { open, readFile, type FileHandle } from 'node:fs/promises';
+import { open, readdir, readFile, stat, type FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
 import { KvError } from '../../../../core/errors.js';
 import { StoreDamage } from '../../../../env/store-damage.js';
+import { withDescriptor } from '../../../../host/descriptors.js';
+import { unlessMissing } from '../../../../host/file-errors.js';
 import { Deferred } from '../../../../stdx/deferred.js';
 import { TaskQueue } from '../../../../stdx/task-queue.js';
 import { FileDamage, PART_BYTES } from './file-check.js';
@@ -60,6 +62,8 @@ export class LiveTables {
   readonly #refreshes = new TaskQueue();
   #loading: Promise<void> | undefined;
   #closing: Promise<unknown> = Promise.resolve();
+  /** The size of the dropped tables whose files are being closed. */
+  #closingBytes = 0;
   #unread: Deferred<void> | undefined;
   #isStopped = false;
   /** After a failed reopening, the MANIFEST that is open may list deleted tables. */
@@ -118,6 +122,19 @@ export class LiveTables {
       this.#isStale = false;
       await old.close();
     });
+  }
+
+  /** The size of the tables that a compaction has added to the current ones, or has just replaced. */
+  async extraBytes(): Promise<number> {
+    const { path } = this.#parts;
+    const closingBytes = this.#closingBytes;
+    const { runs } = this.current;
+    const names = new Set(await withDescriptor('change', () => readdir(path)));
+    for (const { tables } of runs)
+      for (const { listed } of tables) names.delete(tableName(listed.number));
+    const added = [...names].filter((name) => name.endsWith('.ldb'));
+    const files = await Promise.all(added.map((name) => unlessMissing(stat(join(path, name)))));
+    return files.reduce((sum, file) => sum + (file?.size ?? 0), closingBytes);
   }
 
   /** Resolves when the background loading of indexes and filters has ended. */
@@ -214,7 +231,11 @@ export class LiveTables {
     const read = [...this.#earlier].map(({ number }) => number);
     const isRead = ({ first, last }: DroppedTable): boolean =>
       read.some((n) => n >= first && n <= last);
-    const closing = this.#dropped.filter((one) => !isRead(one)).map(({ table }) => table.close());
+    const close = async ({ table }: DroppedTable): Promise<void> => {
+      this.#closingBytes += table.listed.bytes;
+      await table.close().finally(() => (this.#closingBytes -= table.listed.bytes));
+    };
+    const closing = this.#dropped.filter((one) => !isRead(one)).map(close);
     this.#dropped = this.#dropped.filter(isRead);
     // Closing a file that was only read can lose nothing.
     this.#closing = Promise.allSettled([this.#closing, ...closing]).then(() => undefined);

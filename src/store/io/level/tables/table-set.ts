@@ -14,6 +14,8 @@ export interface Run {
 export class TableSet {
   /** From the shallowest level to the deepest. */
   readonly runs: readonly Run[];
+  /** The size of the largest table below the two top levels. */
+  readonly largestBytes: number;
 
   /** `levels` lists the tables of each level. Sorting is cheap if they are nearly in order. */
   constructor(levels: readonly Table[][]) {
@@ -24,6 +26,8 @@ export class TableSet {
       if (tables.length > 0) runs.push({ level: above + 1, tables });
     }
     this.runs = runs;
+    const lower = levels.slice(2).flat();
+    this.largestBytes = lower.reduce((max, { listed }) => Math.max(max, listed.bytes), 0);
   }
 
   /**

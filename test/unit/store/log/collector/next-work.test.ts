@@ -24,6 +24,7 @@ function storeOf(
     topBytes: mib.top * MIB,
     lowerBytes: mib.lower * MIB,
     tableBytes: mib.table * MIB,
+    largestTableBytes: mib.table * MIB,
   };
 }
 
@@ -33,6 +34,7 @@ const LARGE = { reserve: 1024, log: 9e6, segment: 256, top: 10, lower: 50_000, t
 const STORES = {
   '128 MiB, small values': TINY,
   'the same, compactions owed': { ...TINY, top: 19 },
+  '256 MiB, small values': { ...TINY, log: 105, lower: 110 },
   '100 GB, large values': USUAL,
   '100 GB, small values': { ...USUAL, lower: 90_000 },
   '10 TB, large values': LARGE,
@@ -95,6 +97,10 @@ const SITUATIONS: Record<string, Partial<Snapshot>> = {
   'a finished removal': { cleanup: { group: 7, wants: ({ number }) => number > 2 } },
   'a purge waits': { space: SPENT, removals: { bytes: 6 * MIB, maxBytes: 5 * MIB } },
   'new index entries': NEW_ENTRIES,
+  'the same, a table of 18 MiB': {
+    ...NEW_ENTRIES,
+    space: { ...QUIET.space, largestTableBytes: 18 * MIB },
+  },
   'the same, much garbage': { ...NEW_ENTRIES, isPressed: true },
   'a large index, much garbage': { ...LARGE_INDEX, isPressed: true },
   'the same, after its turn': { ...LARGE_INDEX, isPressed: true, previous: 'compact-index' },
