@@ -24,6 +24,8 @@ export interface Transfer {
   readonly pacer?: { step(size: number, steps?: number): number; turnsIn(steps?: number): number };
   /** Also shows that the transfer is alive, so `bytes` may be 0. */
   readonly count: (how: keyof PartProgress, bytes: number) => void;
+  /** Reports a segment that is damaged in the log itself. */
+  readonly onLogDamage?: (segment: number) => void;
 }
 
 /** Which scheduled backups stay: those named, and the newest `keep` in the directory. */

@@ -325,6 +325,8 @@ export interface LogUpkeep {
   segments(): readonly BackupSegment[];
   /** Reads a segment sequentially and verifies its values. Yields nothing once it is collected. */
   checkSegment(number: number): AsyncIterable<CheckedPart>;
+  /** Makes the next collection rewrite a segment, however little garbage it has. A restart forgets that. */
+  markDamaged(number: number): void;
   /** Begins a read of the records in the log's order, unless reads by key cost less. @throws KvError */
   readInOrder(wanted: WantedRecords): Promise<OrderedRead | undefined>;
   /** Whether the index can be rebuilt from the log without loss. */

@@ -45,6 +45,7 @@ export interface PartEnv extends ContextParts<'ownId' | 'log'>, PacerEnv {
   readonly metadata: Pick<MetadataService, 'current'>;
   readonly metadataLog: () => MetadataLog;
   readonly seal: () => Promise<SealedLog>;
+  readonly onLogDamage: (segment: number) => void;
 }
 
 interface PartSpec {
@@ -408,6 +409,7 @@ export class BackupPart {
       mayLink,
       signal: this.#stopped.signal,
       pacer,
+      onLogDamage: this.#env.onLogDamage,
       paced: async (sizeBytes, step, usesDisk) => {
         const start = pacer.begin(usesDisk !== true);
         await step();

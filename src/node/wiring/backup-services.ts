@@ -31,6 +31,7 @@ export function wireBackup(
     metadataLog,
     refusal: () => node.readiness.notReady() ?? clockSkewError(node),
     seal: () => upkeep.seal(),
+    onLogDamage: (segment) => upkeep.markDamaged(segment),
     persistedHold: () => upkeep.persistedHold(),
     unfit: () => {
       if (node.readiness.notReady() !== undefined) return 'is not ready';

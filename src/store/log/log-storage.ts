@@ -297,6 +297,10 @@ export class LogStorage extends LogReads implements RecordStorage, LogUpkeep {
     return checkSegment(this.#parts, number);
   }
 
+  markDamaged(number: number): void {
+    this.#parts.table.markDamaged(number);
+  }
+
   readInOrder(wanted: WantedRecords): Promise<OrderedRead | undefined> {
     const movedBytes = (): number => this.#collector.figures.movedBytes;
     const onScanError = this.#failIfDamaged.bind(this);

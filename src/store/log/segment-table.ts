@@ -10,6 +10,8 @@ export interface Segment extends SegmentId {
   readonly liveBytes: number;
   /** Bytes of removals, which must outlive the records they removed. */
   readonly removalBytes: number;
+  /** Set when a check has found damage. It is not stored. */
+  readonly isDamaged?: true;
 }
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
@@ -68,6 +70,12 @@ export class SegmentTable {
     for (const name of COUNTS) this.count(number, name, -segment[name]);
     this.#segments.delete(number);
     this.#ordered = undefined;
+  }
+
+  /** Does nothing if the segment has been dropped. */
+  markDamaged(number: number): void {
+    const segment = this.#segments.get(number);
+    if (segment !== undefined) segment.isDamaged = true;
   }
 
   /** Adjusts a counter. Does nothing if the segment has been dropped. */

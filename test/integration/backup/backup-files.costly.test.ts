@@ -229,9 +229,12 @@ describe('a segment that was found damaged', () => {
     await backUp(manifestOf(1, [1]), LINKS);
     flipLastByte(pathOf(1));
     await verdicts();
-    await expect(backUp(manifestOf(2, [1]), LINKS)).rejects.toMatchObject({
+    const damaged: number[] = [];
+    const transfer = { onLogDamage: (segment: number) => void damaged.push(segment), ...LINKS };
+    await expect(backUp(manifestOf(2, [1]), transfer)).rejects.toMatchObject({
       code: 'KV_UNAVAILABLE',
     });
+    expect(damaged).toEqual([1]);
     await deleteOwn([1, 2].map(idOf));
     expect(readdirSync(segmentsFolder(folder))).toEqual([]);
   });

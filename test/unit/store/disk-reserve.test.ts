@@ -26,10 +26,16 @@ let storage: LogStorage;
 let staleBytes: number | undefined;
 /** Whether free-space queries succeed. */
 let responses: boolean;
+/** The index's next answers about its compactions. */
+let compacting: number[];
 
 async function start(freeBytes?: number, reserveBytes = RESERVE): Promise<void> {
   const clock = new SimProcess('n1', scheduler);
   const requested = replacing<Disk>(disk, {
+    openStorage: async (...opened) =>
+      replacing(await disk.openStorage(...opened), {
+        compactingBytes: async () => compacting.shift() ?? 0,
+      }),
     freeBytes: async () => {
       if (!responses) throw new Error('no such mount');
       return staleBytes ?? (await disk.freeBytes());
@@ -51,6 +57,7 @@ beforeEach(() => {
   scheduler = new Scheduler(eachTurn);
   disk = new MemoryDisk();
   responses = true;
+  compacting = [];
   events = [];
   metrics = new MetricsRecorder();
   log = new LogRecorder();
@@ -63,6 +70,22 @@ async function leave(freeBytes: number | undefined): Promise<void> {
 }
 
 describe('the disk reserve', () => {
+  it('admits deletes while a compaction uses the room that was left for it', async () => {
+    await start(RESERVE - 1);
+    await leave(1_000);
+    expect(reserve.refuse('delete', 10)).toMatchObject({ code: 'KV_DISK_FULL' });
+    compacting = [RESERVE / 2, RESERVE / 2];
+    await leave(1_000);
+    expect(reserve.refuse('delete', 10)).toBeUndefined();
+    expect(reserve.refuse('write', 10)).toMatchObject({ code: 'KV_DISK_FULL' });
+    // It ends just after the disk has answered.
+    compacting = [RESERVE / 2, 0];
+    await leave(1_000);
+    expect(reserve.refuse('delete', 10)).toBeUndefined();
+    await leave(1_000);
+    expect(reserve.refuse('delete', 10)).toMatchObject({ code: 'KV_DISK_FULL' });
+  });
+
   it('is checked before the first write and every few seconds', async () => {
     await start(RESERVE - 1);
     expect(reserve.fullness()).toMatchObject({ code: 'KV_DISK_FULL' });

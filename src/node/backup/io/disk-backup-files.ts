@@ -345,11 +345,12 @@ export class DiskBackupFiles implements BackupFiles {
    * Gives up the part if a damaged segment cannot be replaced, because the log has the damage too.
    * @throws KvError KV_UNAVAILABLE
    */
-  async #checkOriginal(segment: BackupSegment, paths: Paths, { count }: Transfer): Promise<void> {
+  async #checkOriginal(segment: BackupSegment, paths: Paths, transfer: Transfer): Promise<void> {
     const damage = await verifySegment(new DirectoryStore(''), paths.source, segment);
     // Counting nothing still shows the driver that this node has not hung.
-    count('reusedBytes', 0);
+    transfer.count('reusedBytes', 0);
     if (damage === undefined) return;
+    transfer.onLogDamage?.(segment.number);
     throw new KvError(
       'KV_UNAVAILABLE',
       `segment ${segment.number} of its log ${damage}: compact that node, or to back it up as it is, delete ${paths.target}${DAMAGED_SUFFIX}`,

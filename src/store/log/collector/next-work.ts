@@ -158,14 +158,14 @@ function oldest(snapshot: Snapshot): Segment | undefined {
   return isEligible(snapshot, snapshot.segments[0]!) ? snapshot.segments[0] : undefined;
 }
 
-/** Returns the segment below a number whose rewrite frees the most, if that is worth the work. */
+/** Returns the segment below a number that is damaged, or whose rewrite frees the most and is worth the work. */
 function leastLive(snapshot: Snapshot, below: number): Segment | undefined {
   const { segments, isCrowded, overhead } = snapshot;
   let min: Segment | undefined;
   let minShare = 1;
   for (const segment of segments) {
     if (segment.number >= below) break;
-    const share = keptBytesOf(segments, segment) / segment.bytes;
+    const share = segment.isDamaged ? 0 : keptBytesOf(segments, segment) / segment.bytes;
     const minGain = isCrowded
       ? MIN_GAIN.crowded + overhead.share + overhead.bytes / segment.bytes
       : MIN_GAIN.usual;

@@ -49,6 +49,20 @@ describe('log statistics', () => {
     await storage.close();
   });
 
+  it('show that a compaction rewrites a segment without garbage once it is marked as damaged', async () => {
+    const storage = await openLog(new MemoryDisk());
+    for (let key = 0; key < 20; key++) await put(storage, `dkept${key}`, 1);
+    const { signal } = new AbortController();
+    await storage.reclaim(signal);
+    const { number } = storage.segments()[1]!;
+    await storage.reclaim(signal);
+    expect(storage.segments().map((segment) => segment.number)).toContain(number);
+    storage.markDamaged(number);
+    await storage.reclaim(signal);
+    expect(storage.segments().map((segment) => segment.number)).not.toContain(number);
+    await storage.close();
+  });
+
   it('report why the index was rebuilt', async () => {
     const disk = new MemoryDisk();
     const first = await openLog(disk);
