@@ -46,7 +46,10 @@ const BEGIN_AGAIN = { times: 3, withinMs: 600_000, waitMs: 60_000, pollMs: 500 }
 export interface BackupEnv
   extends
     NodeContext,
-    Pick<PartServerEnv, 'files' | 'seal' | 'unfit' | 'persistedHold' | 'metadataLog'> {
+    Pick<
+      PartServerEnv,
+      'files' | 'seal' | 'onLogDamage' | 'unfit' | 'persistedHold' | 'metadataLog'
+    > {
   readonly settle: JobEnv['settle'];
   readonly refusal: SchedulerEnv['refusal'];
   readonly forwarder: Pick<AdminForwarder, 'forward'>;

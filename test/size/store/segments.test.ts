@@ -55,7 +55,7 @@ async function visitsOfIdleCollector(segments: number): Promise<number> {
   };
   const log = { firstBytes: 0, writtenBytes: 0, fitInto: nothing };
   const parts = { env, log, index, table, limits, indexedBytes: () => 0 };
-  const account = new SpaceAccount({ ...parts, reserveBytes: 0, maxFileBytes: 0 });
+  const account = new SpaceAccount({ ...parts, reserveBytes: 0 });
   // The account looks at every segment once, at startup.
   table.visits = 0;
   const collector = new Collector({
