@@ -85,9 +85,11 @@ export class S3Call {
 
 function newThread(variables: string): Thread {
   const worker = startThread('s3-worker', import.meta.url, {
-    // The warning is about later releases of the SDK than the one in our bundle.
-    AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED: 'true',
-    ...(JSON.parse(variables) as NodeJS.ProcessEnv),
+    env: {
+      // The warning is about later releases of the SDK than the one in our bundle.
+      AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED: 'true',
+      ...(JSON.parse(variables) as NodeJS.ProcessEnv),
+    },
   });
   const calls = new Set<S3Call>();
   const end = (error?: unknown): void => {

@@ -1,5 +1,4 @@
 import { createHash } from 'node:crypto';
-import { createContext, Script } from 'node:vm';
 import { byteText } from '../../stdx/byte-text.js';
 import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';
 import { KeyDraft } from '../data/key-draft.js';
@@ -15,9 +14,6 @@ import type { PackedJob } from './packed-job.js';
 
 const NUMBER = 'n'.charCodeAt(0);
 const ERROR = '-'.charCodeAt(0);
-/** Only V8 can interrupt a string pattern or a loop around `pcall`, and only this API asks it to. */
-const TIMED = new Script('run()');
-const context = createContext({ run: undefined });
 
 /** Ends a run that needs more keys. */
 class KeysMissing extends Error {
@@ -29,26 +25,17 @@ class KeysMissing extends Error {
   }
 }
 
-/** Runs a job on this thread, for at most `limitMs`. */
-export function runLua(vm: LuaVm, job: PackedJob, limitMs: number): ScriptOutcome {
+/** Runs a job on this thread. The caller must limit its time. */
+export function runLua(vm: LuaVm, job: PackedJob): ScriptOutcome {
   const host = new DraftHost(job);
-  context['run'] = () => vm.run(host, job.args, job.keyCount);
   try {
-    return host.outcomeOf(
-      TIMED.runInContext(context, { timeout: limitMs, displayErrors: false }) as Buffer,
-    );
+    return host.outcomeOf(vm.run(host, job.args, job.keyCount));
   } catch (error) {
     if (error instanceof KeysMissing) return error.missing;
-    if (!(error instanceof LuaStop) && !isTimeout(error)) throw error;
+    if (!(error instanceof LuaStop)) throw error;
     vm.shrink();
-    return { kind: 'stopped', reason: error instanceof LuaStop ? error.reason : 'time' };
-  } finally {
-    context['run'] = undefined;
+    return { kind: 'stopped', reason: error.reason };
   }
-}
-
-function isTimeout(error: unknown): boolean {
-  return (error as NodeJS.ErrnoException | undefined)?.code === 'ERR_SCRIPT_EXECUTION_TIMEOUT';
 }
 
 /** Runs the commands of one script on a draft. */

@@ -7,7 +7,8 @@ import { ChurnMap } from '../../stdx/churn-map.js';
 import { SCRIPT_LIMITS } from '../scripts/script-limits.js';
 import type { ScriptJob, ScriptOutcome, ScriptRunner } from '../scripts/script-runner.js';
 import { Scripts, type ScriptsParts } from '../scripts/scripts.js';
-import type { LuaRequest, LuaResponse } from './lua-worker.js';
+import type { LuaRequest, LuaResponse } from './lua-shifts.js';
+import type { LuaWorkerData } from './lua-worker.js';
 import { packJob } from './packed-job.js';
 
 /** Shorter runs keep nobody waiting, however many there are. */
@@ -16,6 +17,7 @@ const COUNTED_MS = 5;
 type ThreadParts = Pick<ScriptsParts, 'clock' | 'log'> & { readonly meter: LatencyMeter };
 
 interface Pending {
+  readonly request: LuaRequest;
   readonly sizeBytes: number;
   readonly done: (outcome: ScriptOutcome) => void;
 }
@@ -69,7 +71,7 @@ class LuaThreads implements ScriptRunner {
 /** A worker that starts at its first job, and again after a failure. */
 class LuaThread {
   readonly #parts: ThreadParts;
-  readonly #limitMs: number;
+  readonly #data: LuaWorkerData;
   #pending = new ChurnMap<number, Pending>();
   #pendingBytes = 0;
   #lastId = 0;
@@ -80,7 +82,7 @@ class LuaThread {
 
   constructor(parts: ThreadParts, limitMs: number) {
     this.#parts = parts;
-    this.#limitMs = limitMs;
+    this.#data = { limitMs, sent: new Int32Array(new SharedArrayBuffer(4)) };
   }
 
   run(job: ScriptJob, client: number): Promise<ScriptOutcome> {
@@ -89,12 +91,11 @@ class LuaThread {
       return Promise.resolve(BUSY);
     return new Promise((done) => {
       const id = ++this.#lastId;
-      this.#pending.set(id, { sizeBytes, done });
+      const request = { id, client, sentNs: process.hrtime.bigint(), job: packJob(job) };
+      this.#pending.set(id, { request, sizeBytes, done });
       this.#pendingBytes += sizeBytes;
-      const sentNs = process.hrtime.bigint();
-      const request: LuaRequest = { id, client, limitMs: this.#limitMs, sentNs, job: packJob(job) };
       try {
-        (this.#worker ??= this.#start()).postMessage(request);
+        this.#send((this.#worker ??= this.#start()), request);
         this.#watch();
       } catch (error) {
         this.#fail(error);
@@ -107,9 +108,20 @@ class LuaThread {
     await this.#stop(BUSY);
   }
 
+  #send(worker: Worker, request: LuaRequest): void {
+    worker.postMessage(request);
+    Atomics.add(this.#data.sent, 0, 1);
+    Atomics.notify(this.#data.sent, 0);
+  }
+
   #start(): Worker {
-    const worker = startThread('lua-worker', import.meta.url);
-    worker.on('message', ({ id, outcome }: LuaResponse) => {
+    const worker = startThread('lua-worker', import.meta.url, { workerData: this.#data });
+    worker.on('message', (response: LuaResponse) => {
+      if (response === 'resend') {
+        for (const [, { request }] of this.#pending.entries()) this.#send(worker, request);
+        return;
+      }
+      const { id, outcome } = response;
       const pending = this.#pending.get(id);
       this.#pending.delete(id);
       this.#pendingBytes -= pending?.sizeBytes ?? 0;

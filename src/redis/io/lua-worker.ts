@@ -1,57 +1,28 @@
-import { parentPort, receiveMessageOnPort, type MessagePort } from 'node:worker_threads';
-import { FifoQueue } from '../../stdx/fifo-queue.js';
-import { SCRIPT_LIMITS } from '../scripts/script-limits.js';
-import type { ScriptOutcome } from '../scripts/script-runner.js';
-import { runLua } from './lua-run.js';
+import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads';
+import { assert } from '../../stdx/assert.js';
+import { LuaShifts, type LuaRequest } from './lua-shifts.js';
 import { LuaVm } from './lua-vm.js';
-import type { PackedJob } from './packed-job.js';
 
-/** A message to the thread. */
-export interface LuaRequest {
-  readonly id: number;
-  readonly client: number;
+export interface LuaWorkerData {
   readonly limitMs: number;
-  /** From `process.hrtime`, which all threads share. */
-  readonly sentNs: bigint;
-  readonly job: PackedJob;
+  /** Shared memory. The parent raises it after each request, which wakes the thread within a shift. */
+  readonly sent: Int32Array;
 }
 
-export interface LuaResponse {
-  readonly id: number;
-  readonly outcome: ScriptOutcome;
-}
+const { limitMs, sent } = workerData as LuaWorkerData;
+const port = parentPort;
+assert(port !== null, 'Lua runs in a worker thread');
 
-const vm = new LuaVm();
-const startedNs = process.hrtime.bigint();
-/** The waiting requests of each connection, in the order of their turns. The parent bounds them. */
-const waiting = new Map<number, FifoQueue<LuaRequest>>();
-
-function add(request: LuaRequest): void {
-  const queue = waiting.get(request.client) ?? new FifoQueue<LuaRequest>();
-  queue.push(request);
-  waiting.set(request.client, queue);
-}
-
-function outcomeOf({ job, limitMs, sentNs }: LuaRequest): ScriptOutcome {
-  const waitedNs = process.hrtime.bigint() - (sentNs > startedNs ? sentNs : startedNs);
-  if (Number(waitedNs) / 1e6 > SCRIPT_LIMITS.waitMs) return { kind: 'stopped', reason: 'busy' };
-  return runLua(vm, job, limitMs);
-}
-
-/** Runs one request of each connection in turn, until none is left. */
-function work(port: MessagePort): void {
-  for (const [client, queue] of waiting) {
-    const request = queue.shift();
-    if (request !== undefined)
-      port.postMessage({ id: request.id, outcome: outcomeOf(request) } satisfies LuaResponse);
-    for (let next = receiveMessageOnPort(port); next; next = receiveMessageOnPort(port))
-      add(next.message as LuaRequest);
-    waiting.delete(client);
-    if (queue.size > 0) waiting.set(client, queue);
+const receive = (waitMs: number): LuaRequest | undefined => {
+  const endMs = performance.now() + waitMs;
+  for (;;) {
+    const seen = Atomics.load(sent, 0);
+    const request = receiveMessageOnPort(port)?.message as LuaRequest | undefined;
+    const leftMs = endMs - performance.now();
+    if (request !== undefined || leftMs <= 0) return request;
+    Atomics.wait(sent, 0, seen, leftMs);
   }
-}
+};
 
-parentPort?.on('message', (request: LuaRequest) => {
-  add(request);
-  if (parentPort !== null) work(parentPort);
-});
+const shifts = new LuaShifts(new LuaVm(), { receive, send: port.postMessage.bind(port) }, limitMs);
+port.on('message', (request: LuaRequest) => shifts.work(request));

@@ -8,6 +8,8 @@ export const SCRIPT_LIMITS = {
   /** A script that needs longer starts again on the thread for slow scripts. */
   fastMs: 50,
   runMs: 1_000,
+  /** Scripts that start within this time share a timeout, so one may run that much longer. */
+  shiftMs: 20,
   /** How long a script may wait for its turn on a thread, and the bytes of all that wait there. */
   waitMs: 1_500,
   waitingBytes: 128 * MIB,
