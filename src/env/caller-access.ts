@@ -2,12 +2,19 @@ import type { KvError } from '../core/errors.js';
 import type { NamespaceMode } from '../core/metadata/cluster-metadata.js';
 import type { ClientRequest, ClientResult } from '../core/operations.js';
 import type { ScanRequest, ScanResult } from '../core/scan/scan-messages.js';
+import type { PartitionSnapshot } from '../core/snapshot.js';
 
 /** A user name and a password, as a client sent them. */
 export interface Credentials {
   readonly user: string;
   readonly password: string;
 }
+
+/**
+ * Returns a serial key as the replica in this process has committed it, or undefined if the key must
+ * be read from a quorum. It may be stale, so only a write that is conditional on it may use it.
+ */
+export type Guess = (namespace: string, key: Uint8Array) => Promise<PartitionSnapshot | undefined>;
 
 /** One caller's access to the data, through a node or a router. Every call checks permissions. */
 export interface CallerAccess {
@@ -27,6 +34,8 @@ export interface CallerAccess {
     remainingMs: number,
     done: (result: ClientResult | KvError) => void,
   ): void;
+  /** Only a node has a replica to guess from. */
+  readonly guess?: Guess;
   /** Returns one page of a scan. @throws KvError */
   scan(request: ScanRequest, remainingMs: number): Promise<ScanResult>;
   /** Returns the error that an operation would get for a missing role, and audits the refusal. */

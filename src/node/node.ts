@@ -8,6 +8,7 @@ import type { ClientRequest, ClientResult } from '../core/operations.js';
 import type { ScanRequest, ScanResult } from '../core/scan/scan-messages.js';
 import type { ClusterSettings } from '../core/settings.js';
 import { CHOOSING_VOTERS } from '../core/views/voter-state.js';
+import type { Guess } from '../env/caller-access.js';
 import { pause } from '../env/pause.js';
 import type { TaskGroup } from '../env/task-group.js';
 import { within } from '../env/within.js';
@@ -272,6 +273,8 @@ export class KvNode {
   ): void {
     this.#services.data.coordinator.execute(request, remainingMs, done);
   }
+
+  readonly guess: Guess = (namespace, key) => this.#services.data.coordinator.guess(namespace, key);
 
   /** Returns one page of a scan. @throws KvError */
   scan(request: ScanRequest, remainingMs: number): Promise<ScanResult> {

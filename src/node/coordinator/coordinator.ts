@@ -24,6 +24,7 @@ import { etagOf } from '../../core/version/etag.js';
 import type { HlcService } from '../../core/version/hlc.js';
 import type { StoredRecord } from '../../core/version/record.js';
 import type { OperationView } from '../../core/views/node-views.js';
+import type { Guess } from '../../env/caller-access.js';
 import type { LatencyMeter } from '../../measures/latency-meter.js';
 import { OperationStats } from '../../measures/operation-stats.js';
 import { silentReplicas } from '../../measures/wait-log.js';
@@ -170,6 +171,9 @@ export class Coordinator {
     });
     const healer = new CorruptHealer(this.#context, parts);
   }
+
+  /** Reads the local replica alone. That is no operation, so nothing counts it. */
+  readonly guess: Guess = (namespace, key) => this.#direct.guess(namespace, key);
 
   /** The router, timers and plans that all operations of this node share. */
   get context(): OperationContext {

@@ -16,8 +16,10 @@ import {
   type ClientRequest,
   type ClientResult,
 } from '../../core/operations.js';
-import { partitionOf } from '../../core/ring/token.js';
+import { partitionOf, tokenOf } from '../../core/ring/token.js';
+import { lastVoteOf } from '../../core/serial/paxos-rules.js';
 import type { PartitionState } from '../../core/serial/serial-messages.js';
+import type { PartitionSnapshot } from '../../core/snapshot.js';
 import { encodeDataKey } from '../../core/version/data-key.js';
 import { expiredFormerly } from '../../core/version/expiry.js';
 import { digestOf } from '../../core/version/record-codec.js';
@@ -31,6 +33,7 @@ import { verifyReply } from './read.js';
 import type { WriteClientRequest } from './write-task.js';
 import { recordOf } from './write.js';
 import type { OperationContext } from '../routing/operation-context.js';
+import { OperationTimer } from '../routing/operation-timers.js';
 import { isRefusal } from '../routing/replica-outcome.js';
 import type { ReplicaPlan } from '../routing/replica-plan.js';
 import { votersOf } from '../serial/voters.js';
@@ -50,6 +53,8 @@ interface PlannedPart {
   readonly namespace: Namespace;
   readonly plan: ReplicaPlan;
   readonly stalledMs: number;
+  /** Nothing will confirm the vote, so a serial read takes no record from an open proposal. */
+  readonly isGuess?: boolean;
   readonly done: (result: ClientResult | KvError) => void;
 }
 
@@ -69,6 +74,9 @@ const ADVICE = {
   /** The client leaves this node's keys to coordinators for a while. */
   avoidThisNode: 'down',
 } as const satisfies Record<string, IndirectReason>;
+
+/** A guess that takes longer is given up, because a quorum does not need this node's disk. */
+const GUESS_MS = 5;
 
 const INSPECT = { kind: 'inspect', keys: [], wantsValues: false } as const;
 
@@ -118,6 +126,35 @@ export class DirectReplica {
       else if (namespace.mode === 'serial') this.#readSerial(planned);
       else this.#read(planned);
     }
+  }
+
+  /** See `Guess`. The reads of a namespace with limits must be counted, so it has no guesses. */
+  async guess(name: string, key: Uint8Array): Promise<PartitionSnapshot | undefined> {
+    const { router, expiry, clock, timers } = this.#context;
+    const plans = this.#context.plans();
+    const namespace = plans?.namespace(name);
+    if (plans === undefined || namespace instanceof KvError || namespace?.mode !== 'serial')
+      return undefined;
+    const { defaultTtlMs, limit, keyLimit } = namespace;
+    const token = tokenOf(key);
+    const plan = plans.planFor(namespace, token);
+    const isReplica = plan.replicas.some(({ nodeId }) => nodeId === router.ownId);
+    if (!isReplica || (limit ?? keyLimit) !== undefined || expiry.isUnconfirmed()) return undefined;
+    const request = { kind: 'get', namespace: name, key, level: '', trace: false } as const;
+    const startMs = clock.monotonicMs();
+    const task = { request, token, startMs, deadlineMs: startMs + GUESS_MS };
+    const read = await new Promise<ClientResult | KvError>((resolve) => {
+      const timer = new OperationTimer({ onTimer: () => resolve(declinedResult('late')) });
+      const done: PlannedPart['done'] = (result) => {
+        timers.cancel(timer);
+        resolve(result);
+      };
+      timers.set(timer, task.deadlineMs);
+      this.#readSerial({ task, namespace, plan, stalledMs: 0, isGuess: true, done });
+    });
+    if (read instanceof KvError || read.kind !== 'read' || read.direct?.declined !== undefined)
+      return undefined;
+    return { nowMs: expiry.earliestMs(), defaultTtlMs, entries: [read] };
   }
 
   #check({ task, namespace, plan }: PlannedPart, part: DirectPart): ClientResult | undefined {
@@ -230,8 +267,9 @@ export class DirectReplica {
       body: INSPECT,
     } as const;
     this.#replica.handle(inspect, task.deadlineMs - task.startMs, (reply) => {
-      if (reply.kind === 'serial' && reply.body.kind === 'state') readAfter(reply.body);
-      else this.#fail(planned, reply);
+      if (reply.kind !== 'serial' || reply.body.kind !== 'state') this.#fail(planned, reply);
+      else if (planned.isGuess === true && isOpen(reply.body)) done(declinedResult('differ'));
+      else readAfter(reply.body);
     });
   }
 
@@ -369,6 +407,11 @@ export class DirectReplica {
   #tookMs({ startMs }: DirectTask): number {
     return this.#context.clock.monotonicMs() - startMs;
   }
+}
+
+function isOpen(state: PartitionState): boolean {
+  const last = lastVoteOf(state, state.watermarkMs);
+  return last !== undefined && last !== state.head;
 }
 
 function modeOf({ request }: DirectTask): 'value' | 'digest' {

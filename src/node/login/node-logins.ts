@@ -7,6 +7,7 @@ import type { ScanRequest, ScanResult } from '../../core/scan/scan-messages.js';
 import { authorize, authorizeNeed, type Need } from '../../core/security/authorize.js';
 import type { Caller } from '../../core/security/caller.js';
 import { admittedCaller } from '../../core/security/requester.js';
+import type { PartitionSnapshot } from '../../core/snapshot.js';
 import { VersionIssuer } from '../../core/version/version-issuer.js';
 import { namespaceIdIn } from '../../core/views/slow-views.js';
 import type { CallerAccess } from '../../env/caller-access.js';
@@ -33,7 +34,7 @@ export interface NodeLoginsParts extends FirstNamespacesParts {
   readonly random: Random;
   /** The parts of `KvNode` that a caller uses. */
   readonly node: FirstNamespacesParts['node'] &
-    Pick<CallerAccess, 'execute' | 'scan'> & {
+    Pick<CallerAccess, 'execute' | 'guess' | 'scan'> & {
       readonly readiness: Pick<Readiness, 'refusesClients'>;
     };
   readonly observer?: LoginObserver | undefined;
@@ -129,6 +130,13 @@ class NodeAccess implements CallerAccess {
           }
         : done;
     new LocalOperation(context, request, remainingMs).start(observed);
+  }
+
+  /** A read that must be refused or audited goes through `execute`. */
+  async guess(namespace: string, key: Uint8Array): Promise<PartitionSnapshot | undefined> {
+    const { node, observer } = this.#shared;
+    if (!this.mayRead(namespace) || observer?.watchesData() === true) return undefined;
+    return await node.guess?.(namespace, key);
   }
 
   async scan(request: ScanRequest, remainingMs: number): Promise<ScanResult> {

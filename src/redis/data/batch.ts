@@ -93,8 +93,10 @@ export class Batch {
   }
 
   async run(): Promise<BatchEnd> {
-    const added = this.#options.mode === 'serial' ? await this.#add() : undefined;
-    if (added !== undefined) return added;
+    if (this.#options.mode === 'serial') {
+      const end = (await this.#add()) ?? (await this.#commitOnGuess());
+      if (end !== undefined) return end;
+    }
     const basis = await this.#read();
     if (basis instanceof KvError) return { kind: 'refused', error: basis, jobs: this.#jobs };
     await this.#runJobs(basis);
@@ -128,6 +130,29 @@ export class Batch {
         job.steps.map((step) => runCommand(step, draft)),
       );
     return WRITTEN;
+  }
+
+  /**
+   * Runs a single job on what this node's replica holds, which saves the read. The commit's condition
+   * checks that guess, so this returns undefined if the job has nothing to commit.
+   */
+  async #commitOnGuess(): Promise<BatchEnd | undefined> {
+    const { clock, isContended } = this.#options;
+    const job = this.#jobs[0]!;
+    const key = job.keys[0];
+    if (key === undefined || this.#jobs.length > 1 || isContended || !mayGuess(job))
+      return undefined;
+    const guess = await job.access.guess?.(this.#namespace, key);
+    if (guess === undefined) return undefined;
+    const name = byteText(key);
+    const state = guess.entries[0]!;
+    this.#entries.set(name, entryOf(state));
+    const draft = new KeyDraft(this.#basisAt(guess));
+    const result = await runSteps(job, draft, clock);
+    if (!Array.isArray(result) || !isOpen(job) || draft.changes.size === 0) return undefined;
+    this.#states.set(name, state);
+    this.#accept({ job, result }, draft);
+    return await this.#commit();
   }
 
   /** Reads the keys of all jobs but those that only set. */
@@ -317,6 +342,18 @@ function entryOf({ found, value, version, expiresAtMs }: KeyState): Entry | unde
   if (!found) return undefined;
   const expiry = expiresAtMs === undefined ? NEVER : ({ kind: 'at', atMs: expiresAtMs } as const);
   return { stored: value ?? NO_VALUE, expiry, originMs: version && originOf(version) };
+}
+
+/** Whether a job reads and writes one key. A script would run twice if it then wrote nothing. */
+function mayGuess(job: Job): boolean {
+  const { keys, steps, watched = [] } = job;
+  return (
+    keys.length === 1 &&
+    watched.length === 0 &&
+    writes(steps) &&
+    !onlySets(job) &&
+    steps.every(({ script }) => script === undefined)
+  );
 }
 
 /** Whether a job needs neither the cluster's time nor the version of a tombstone. */

@@ -82,3 +82,21 @@ describe.each([
     expect([result instanceof KvError ? result.code : result.kind, audited]).toEqual([end, [line]]);
   });
 });
+
+it.each([
+  { namespace: 'orders', isAudited: false, hasGuess: true },
+  { namespace: 'orders', isAudited: true, hasGuess: false },
+  { namespace: 'other', isAudited: false, hasGuess: false },
+])('a guess is only for a reader whose reads are not audited: %o', async (row) => {
+  const { node, process: clock } = cluster.at('n1');
+  const ignore = (): void => undefined;
+  const observer: LoginObserver = {
+    ...{ refused: ignore, operation: ignore, scanned: ignore, created: ignore },
+    watchesData: () => row.isAudited,
+  };
+  const { random } = cluster;
+  const logins = new NodeLogins({ node, clock, observer, random, timeoutMs: 2_500 });
+  const access = logins.open(readerOf(row.namespace));
+  const guess = await cluster.run(Promise.resolve(access.guess?.('orders', SNAPSHOT.key)));
+  expect(guess !== undefined).toBe(row.hasGuess);
+});

@@ -20,6 +20,8 @@ export type Line = string | readonly string[];
 export interface StageOptions {
   readonly node?: string;
   readonly isStrict?: boolean;
+  /** Lets the listener read its node's replica. By default it cannot, like that of a router. */
+  readonly guesses?: boolean;
   readonly prepareScript?: PrepareScript;
 }
 
@@ -71,6 +73,9 @@ export class DataStage {
           );
         void this.route(request, send).then(done);
       },
+      ...(options.guesses === true && {
+        guess: async (name, key) => await real.guess?.(name, key),
+      }),
       scan: (request, remainingMs) => real.scan(request, remainingMs),
       refusal: (action) =>
         this.isReader && action === 'write'
