@@ -309,6 +309,7 @@ export interface LogUpkeep {
   batchBytes(): number;
   /** The garbage above the limit at which writers wait for the collector. */
   excessBytes(): number;
+  logFigures(): LogFigures;
   room(): LogRoom;
   /**
    * Asks the disk, which brings `room` up to date. Near the reserve, it returns the space that the

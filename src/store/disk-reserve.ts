@@ -1,6 +1,7 @@
 import { KvError } from '../core/errors.js';
 import { STORE_LIMITS } from '../core/store-limits.js';
 import type { EventSink } from '../core/views/event-views.js';
+import { notableSerialBytes } from '../core/views/log-views.js';
 import type { NodeEnv } from '../env/env.js';
 import type { Counter } from '../env/metrics.js';
 import {
@@ -25,7 +26,7 @@ const UNCHECKED = { share: 1 / 4, minBytes: 64 * 1024 };
 /** A delete writes its key this many times: to the log, and twice to LevelDB's log and to a table. */
 const DELETE_COPIES = 5;
 
-type Log = Pick<LogUpkeep, 'room' | 'measureRoom' | 'reclaim'>;
+type Log = Pick<LogUpkeep, 'logFigures' | 'room' | 'measureRoom' | 'reclaim'>;
 
 export interface DiskReserveParts {
   readonly env: Pick<NodeEnv, 'log' | 'metrics'> & { readonly disk: Pick<Disk, 'shortage'> };
@@ -101,9 +102,13 @@ export class DiskReserve {
     const owed = write > this.reserveBytes ? `, but compactions need ${formatSize(write)}` : '';
     const lacking = formatSize(Math.max(1, resume - freeBytes));
     const backupBytes = this.#pinned?.backupBytes() ?? 0;
+    const serialBytes = notableSerialBytes(this.#log.logFigures());
     const remedies = [
       'enlarge the volume',
       backupBytes > 0 ? `delete backups on this disk (${formatSize(backupBytes)})` : '',
+      serialBytes === undefined
+        ? ''
+        : `wait a day for the receipts of serial writes to expire (${formatSize(serialBytes)})`,
       this.#hasRoom('delete') ? 'delete keys' : '',
       'drop a namespace',
       'remove other files',

@@ -1,11 +1,15 @@
 import { DATA_KEYS } from '../core/version/data-key.js';
-import type { BatchOperation, Storage } from '../env/storage.js';
+import type { BatchOperation, Storage, StorageEntry } from '../env/storage.js';
 import { readU48be, writeU48be } from '../stdx/bytes.js';
+import { estimateBytes } from './estimate-bytes.js';
 import type { Derivation, RecordChange } from './record-change.js';
 import { seal, SIZE_KEY, unseal } from './system-keys.js';
 
-/** Bytes sampled to estimate a store of unknown size. */
-const SAMPLE_BYTES = 8 * 1024 * 1024;
+/** What is read to estimate a store of unknown size. */
+const SAMPLE = {
+  bytes: 8 * 1024 * 1024,
+  sizeOfEntry: ({ key, value }: StorageEntry): number => key.length + value.length,
+};
 
 /**
  * Counts the bytes of all records in a store, including keys. Stores with the same records have the
@@ -26,7 +30,9 @@ export class RecordBytes implements Derivation {
     const sealed = await storage.get(SIZE_KEY);
     const body = sealed && unseal(SIZE_KEY, sealed);
     const isCurrent = body?.length === 12 && readU48be(body, 0) === last;
-    return new RecordBytes(isCurrent ? readU48be(body, 6) : await estimate(storage));
+    return new RecordBytes(
+      isCurrent ? readU48be(body, 6) : await estimateBytes(storage, DATA_KEYS, SAMPLE),
+    );
   }
 
   get bytes(): number {
@@ -51,21 +57,4 @@ export class RecordBytes implements Derivation {
     writeU48be(body, 6, this.#bytes);
     return [{ type: 'put', key: SIZE_KEY, value: seal(SIZE_KEY, body) }];
   }
-}
-
-/**
- * Estimates the count, exactly for a small store. For a large one, assumes that the rest compresses
- * like the first records. All data is in tables just after opening.
- */
-async function estimate(storage: Storage): Promise<number> {
-  let bytes = 0;
-  for await (const { key, value } of storage.iterate(DATA_KEYS)) {
-    if (bytes >= SAMPLE_BYTES) {
-      const sampled = await storage.approximateSize({ gte: DATA_KEYS.gte, lt: key });
-      const all = await storage.approximateSize(DATA_KEYS);
-      return Math.round((bytes * all) / Math.max(1, sampled));
-    }
-    bytes += key.length + value.length;
-  }
-  return bytes;
 }

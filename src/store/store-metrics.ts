@@ -88,6 +88,11 @@ function logMetrics(metrics: Metrics, read: () => LogFigures): void {
     ({ neededBytes }) => neededBytes,
   );
   gauge(
+    'kv_store_serial_bytes',
+    'Space of the receipts and other Paxos state of serial namespaces.',
+    ({ serialBytes }) => serialBytes ?? 0,
+  );
+  gauge(
     'kv_store_log_stuck_segments',
     'Log segments that cannot be freed because they are partly damaged.',
     ({ stuckSegments }) => stuckSegments,

@@ -116,6 +116,7 @@ function reportSections(
 ): readonly (readonly [string, readonly string[]])[] {
   if (report === undefined) return [];
   const disk = report.diskFreeBytes;
+  const serialBytes = report.log?.serialBytes;
   return [
     [
       'process',
@@ -142,6 +143,7 @@ function reportSections(
       'data',
       [
         `load ${formatSize(report.loadBytes)}`,
+        serialBytes === undefined ? '' : `receipts ${formatSize(serialBytes)}`,
         report.keysWithSiblings === undefined
           ? ''
           : `keys with siblings ${report.keysWithSiblings}`,

@@ -3,6 +3,7 @@ import { lostForGoodText, recoveryText } from '../../wording/recovery-text.js';
 import { corruptionText, unreadableText } from '../../core/views/damage-views.js';
 import {
   garbageShareOf,
+  receiptsText,
   migrationText,
   rebuiltText,
   stuckText,
@@ -50,10 +51,12 @@ export function renderStorage(
   return document([
     ...renderLongTable({ columns, rank: fullness, first: 'the fullest disks' }, rows, options),
     ...levels.flatMap((row) => ['', ...levelLines(row, options)]),
-    ...withGap(
-      fewOf(
-        tombstoneTexts(rows, levels.length > 0).map((text) => hanging(text, options)),
-        options,
+    ...[tombstoneTexts, receiptTexts].flatMap((textsOf) =>
+      withGap(
+        fewOf(
+          textsOf(rows, levels.length > 0).map((text) => hanging(text, options)),
+          options,
+        ),
       ),
     ),
     ...withGap(
@@ -95,6 +98,15 @@ function tombstoneTexts(rows: readonly Row[], isDetailed: boolean): readonly str
     .filter(({ bytes }) => bytes >= (isDetailed ? 1 : NOTABLE_BYTES))
     .sort((a, b) => b.bytes - a.bytes)
     .map((one) => `${one.node}'s tombstones take ${tombstonesText(one)}`);
+}
+
+/** Lists the nodes with the most receipts first, like their tombstones. */
+function receiptTexts(rows: readonly Row[], isDetailed: boolean): readonly string[] {
+  return rows
+    .map(({ view, log }) => ({ node: view.node, bytes: log?.serialBytes ?? 0 }))
+    .filter(({ bytes }) => bytes >= (isDetailed ? 1 : NOTABLE_BYTES))
+    .sort((a, b) => b.bytes - a.bytes)
+    .map(({ node, bytes }) => `${node} has ${receiptsText(bytes)}`);
 }
 
 function pinnedLines({ node, pinned }: StorageView, options: RenderOptions): readonly string[] {

@@ -1,6 +1,8 @@
 import { formatSize } from '../../stdx/size.js';
 import { midSentence } from '../../stdx/wording.js';
 
+const NOTABLE_SERIAL_SHARE = 0.1;
+
 /** Record log statistics. Counters start when the log is opened. */
 export interface LogFigures {
   readonly segments: number;
@@ -9,6 +11,11 @@ export interface LogFigures {
   readonly neededBytes: number;
   /** How much more the live records would take uncompressed. Absent until compression is used. */
   readonly savedBytes?: number | undefined;
+  /**
+   * The space of the receipts and other Paxos state of serial namespaces, in the log and the index.
+   * Absent if there is none.
+   */
+  readonly serialBytes?: number | undefined;
   /** Bytes written, including moved records. */
   readonly writtenBytes: number;
   /** Key and value bytes written to the index for those records. */
@@ -35,6 +42,19 @@ export interface MigrationFigures {
   readonly leftBytes: number;
   /** What blocks the migration, worded to follow "waiting for". Empty while it runs. */
   readonly waitsFor: string;
+}
+
+/** Returns `serialBytes` if they help to explain a full disk. `LOAD` omits them, and deletes do not free them. */
+export function notableSerialBytes({
+  serialBytes = 0,
+  neededBytes,
+}: LogFigures): number | undefined {
+  return serialBytes > NOTABLE_SERIAL_SHARE * neededBytes ? serialBytes : undefined;
+}
+
+/** Names the space of `serialBytes`, and says when it comes back. */
+export function receiptsText(serialBytes: number): string {
+  return `about ${formatSize(serialBytes)} of receipts of serial writes, which stay for a day if a write has an id`;
 }
 
 /** Describes stuck segments and what to do. The text follows a node name. */

@@ -1,5 +1,5 @@
 import { STORE_LIMITS } from '../../core/store-limits.js';
-import { migrationText } from '../../core/views/log-views.js';
+import { migrationText, notableSerialBytes, receiptsText } from '../../core/views/log-views.js';
 import type { NodeReport } from '../../core/views/node-views.js';
 import { pinnedBytes, pinnedTexts } from '../../core/views/pinned-views.js';
 import type { AlertView } from '../../core/views/status-views.js';
@@ -57,7 +57,9 @@ function lowAlerts(report: NodeReport, roomBytes: number): readonly AlertView[] 
   // Other programs can fill the disk of a small store.
   const minBytes = Math.min(diskReserveBytes, STORE_LIMITS.diskReserveBytes);
   if (spareBytes >= minBytes && liveBytes <= (liveBytes + spareBytes) * LOW_SHARE) return [];
-  const message = `holds ${formatSize(liveBytes)} and has room for at most ${formatSize(spareBytes)} more; writes slow down as the disk fills: add nodes, enlarge the disk or delete data`;
+  const serialBytes = log && notableSerialBytes(log);
+  const receipts = serialBytes === undefined ? '' : `; it has ${receiptsText(serialBytes)}`;
+  const message = `holds ${formatSize(liveBytes)} and has room for at most ${formatSize(spareBytes)} more; writes slow down as the disk fills: add nodes, enlarge the disk or delete data${receipts}`;
   const hints = [`kv storage show --node ${node}`];
   return [{ severity: 'warn', code: 'KV_DISK_LOW', node, message, hints }];
 }

@@ -1,3 +1,5 @@
+import { STATE_PREFIX } from '../../core/serial/state-format.js';
+import type { NodeEnv } from '../../env/env.js';
 import type { BatchOperation, Storage } from '../../env/storage.js';
 import { asError } from '../../stdx/as-error.js';
 import { assert, AssertionFailure } from '../../stdx/assert.js';
@@ -20,8 +22,10 @@ import type { RecordLog } from './record-log.js';
 import type { RemovedGarbage } from './collector/removed-garbage.js';
 import type { SegmentTable } from './segment-table.js';
 import { SEGMENT_HEADER } from './segment.js';
+import { SerialStateSize } from './serial-state-size.js';
 
 interface CommitLoopParts {
+  readonly env: Pick<NodeEnv, 'log'>;
   readonly index: Storage;
   readonly log: RecordLog;
   readonly table: SegmentTable;
@@ -48,6 +52,7 @@ interface QueuedWrite extends BackgroundWrite {
  * points to missing data, and any update lost in a crash is in the frames after the last checkpoint.
  */
 export class CommitLoop {
+  readonly serialState: SerialStateSize;
   /** Listeners that run once, just before the next segment begins. */
   readonly #atTurn: (() => void)[] = [];
   readonly #parts: CommitLoopParts;
@@ -59,6 +64,7 @@ export class CommitLoop {
 
   constructor(parts: CommitLoopParts) {
     this.#parts = parts;
+    this.serialState = new SerialStateSize(parts.index, parts.env.log);
   }
 
   /** Bytes written to the index since startup. */
@@ -190,6 +196,8 @@ export class CommitLoop {
     record.place = place ?? 'none';
     if (!record.isProposal) this.#parts.locating.places.invalidate(hash);
     this.#parts.collector.changed(key, hash, before);
+    if (key[0] === STATE_PREFIX && !record.isProposal)
+      this.serialState.changed(key, typeof before === 'string' ? undefined : before, place);
     if (typeof before === 'string') return NOTHING_REPLACED;
     return { segment: before.segment, bytes: logBytesOf(key, before) };
   }

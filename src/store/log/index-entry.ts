@@ -71,6 +71,11 @@ export function encodeIndexEntry(key: Uint8Array, value: Uint8Array, place: Plac
   return entry;
 }
 
+/** The bytes of a key and its entry in the index, if its size alone decides what the entry holds. */
+export function indexBytesOf(key: Uint8Array, { length }: Place): number {
+  return key.length + ENTRY + (length < INLINE_BYTES ? length : HEAD_BYTES);
+}
+
 /** Returns the part of a large value that the index stores. */
 export function headOf(value: Uint8Array): Uint8Array {
   const head = transientBytes(HEAD_BYTES);

@@ -138,6 +138,7 @@ export class LogStorage extends LogReads implements RecordStorage, LogUpkeep {
   start(): void {
     this.#collector.start();
     this.#migration.start();
+    void this.#commits.serialState.measure();
   }
 
   /** Resolves when the write is durable, regardless of `sync`. */
@@ -197,6 +198,7 @@ export class LogStorage extends LogReads implements RecordStorage, LogUpkeep {
       bytes,
       neededBytes: Math.max(0, liveBytes),
       savedBytes: this.#parts.compression.savedBytes,
+      serialBytes: this.#commits.serialState.bytes,
       writtenBytes: log.writtenBytes,
       indexedBytes: this.#commits.indexedBytes,
       ...this.#collector.figures,
@@ -373,6 +375,7 @@ export class LogStorage extends LogReads implements RecordStorage, LogUpkeep {
 
   /** Takes a checkpoint and closes, so the next startup has nothing to replay. */
   async close(): Promise<void> {
+    this.#commits.serialState.stop();
     await Promise.all([this.#collector.stop(), this.#migration.stop()]);
     const { env, index, files } = this.#parts;
     if (!this.#commits.hasFailed)

@@ -4,6 +4,7 @@ import { eachTurn } from '../../../src/host/turn.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { BootedCluster, text } from '../../support/cluster/booted-cluster.js';
+import { addNamespace } from '../../support/redis/data-stage.js';
 
 const KEY = utf8Encode('k');
 
@@ -157,6 +158,27 @@ describe('a node whose disk is nearly full', () => {
       health: 'HEALTHY',
       alerts: [{ code: 'KV_DISK_LOW', message: expect.stringContaining('add nodes') as string }],
     });
+  });
+
+  it('names the receipts of serial writes that fill the disk', async () => {
+    const cluster = new BootedCluster(new Scheduler(eachTurn), 38);
+    cluster.startOptions = { diskReserveBytes: 1e8 };
+    await cluster.boot(1);
+    await addNamespace(cluster, { name: 'ledger' });
+    const { client } = cluster.client('c1');
+    const add = (id: string) => client.add('balance', 1, { namespace: 'ledger', id });
+    await cluster.run(Promise.all(Array.from({ length: 100 }, (_, i) => add(`payment-${i}`))));
+    const alertsAt = async (freeBytes: number) => {
+      cluster.machine('n1').disk.setFreeBytes(freeBytes);
+      await cluster.scheduler.advance(STORE_LIMITS.diskPollMs + 1);
+      const { alerts } = await cluster.run(cluster.at('n1').node.admin.status());
+      return alerts.filter(({ code }) => code.startsWith('KV_DISK'));
+    };
+    const message = expect.stringMatching(/receipts of serial writes/) as string;
+    expect(await alertsAt(1.9e8)).toMatchObject([{ code: 'KV_DISK_LOW', message }]);
+    expect(await alertsAt(1e7)).toMatchObject([{ code: 'KV_DISK_FULL', message }]);
+    const refused = await cluster.failure(client.put(KEY, 'v'));
+    expect(refused).toMatchObject({ code: 'KV_DISK_FULL', message });
   });
 
   it('rejects writes from startup', async () => {

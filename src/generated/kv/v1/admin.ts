@@ -1392,7 +1392,14 @@ export interface ValueLog {
     | string
     | undefined;
   /** How much more the live records would take uncompressed. Absent until compression is used. */
-  readonly savedBytes?: number | undefined;
+  readonly savedBytes?:
+    | number
+    | undefined;
+  /**
+   * The space of the receipts and other Paxos state of serial namespaces, in the log and the index.
+   * Absent if there is none.
+   */
+  readonly serialBytes?: number | undefined;
 }
 
 /** Progress in moving values of data format 1 into the log. */
@@ -12216,6 +12223,7 @@ function createBaseValueLog(): ValueLog {
     migration: undefined,
     rebuilt: undefined,
     savedBytes: undefined,
+    serialBytes: undefined,
   };
 }
 
@@ -12259,6 +12267,9 @@ export const ValueLog: MessageFns<ValueLog> = {
     }
     if (message.savedBytes !== undefined) {
       writer.uint32(104).uint64(message.savedBytes);
+    }
+    if (message.serialBytes !== undefined) {
+      writer.uint32(112).uint64(message.serialBytes);
     }
     return writer;
   },
@@ -12378,6 +12389,14 @@ export const ValueLog: MessageFns<ValueLog> = {
             }
 
             message.savedBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 14: {
+            if (tag !== 112) {
+              break;
+            }
+
+            message.serialBytes = longToNumber(reader.uint64());
             continue;
           }
         }
