@@ -8,7 +8,19 @@ import { KvError } from './errors.js';
  */
 export const FEATURES = {
   earlyPurge: { format: 11, title: 'the early purge' },
+  oneRound: { format: 12, title: 'serial writes in one round' },
 } as const;
+
+/** The format to which `kv cluster upgrade --finish` raises a cluster. */
+export const FINISHED_FORMAT = Math.max(...Object.values(FEATURES).map(({ format }) => format));
+
+/** Whether all nodes know a feature's messages and stored formats, and none can go back. */
+export function isAvailable(
+  { finishedFormat = 0 }: { readonly finishedFormat?: number | undefined },
+  feature: Exclude<keyof typeof FEATURES, 'earlyPurge'>,
+): boolean {
+  return finishedFormat >= FEATURES[feature].format;
+}
 
 /** Builds the refusal of a change whose format these nodes do not know yet. */
 export function waitsForUpgrade(nodes: readonly string[]): KvError {

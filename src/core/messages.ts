@@ -160,7 +160,7 @@ export function forwardedBytes(request: DataRequest): number | undefined {
   if (request.kind === 'write') return request.key.length + request.record.length;
   if (request.kind !== 'serial') return undefined;
   const { key, body } = request;
-  const isWrite = body.kind === 'accept' || body.kind === 'commit';
+  const isWrite = body.kind === 'accept' || body.kind === 'offer' || body.kind === 'commit';
   return isWrite ? key.length + proposalBytes(body.proposal) : undefined;
 }
 

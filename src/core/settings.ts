@@ -1,3 +1,5 @@
+import { FINISHED_FORMAT } from './features.js';
+
 /**
  * Settings that all nodes must agree on. They are stored in the metadata log, so a change takes a
  * new epoch.
@@ -29,6 +31,8 @@ export interface ClusterSettings {
    * be indexed among the deletes.
    */
   readonly earlyPurgeSinceMs?: number | undefined;
+  /** The metadata format at which the cluster began, or last finished an upgrade. Absent below 12. */
+  readonly finishedFormat?: number | undefined;
 }
 
 /** Whole milliseconds, bytes or percent, or the word of a choice. */
@@ -46,7 +50,11 @@ export const DEFAULT_SETTINGS: ClusterSettings = {
 };
 
 /** A new cluster has no earlier release to go back to. */
-export const NEW_CLUSTER_SETTINGS: ClusterSettings = { ...DEFAULT_SETTINGS, earlyPurgeSinceMs: 0 };
+export const NEW_CLUSTER_SETTINGS: ClusterSettings = {
+  ...DEFAULT_SETTINGS,
+  earlyPurgeSinceMs: 0,
+  finishedFormat: FINISHED_FORMAT,
+};
 
 /** A setting that `kv cluster settings` shows and changes. */
 export type Setting = { readonly summary: string } & (

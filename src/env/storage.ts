@@ -15,12 +15,22 @@ export type BatchOperation =
       readonly isNew?: boolean | undefined;
       /** The value as another log has compressed it, which saves compressing it again. */
       readonly compressed?: Uint8Array | undefined;
+      readonly within?: Enclosure | undefined;
     }
   | {
       readonly type: 'del';
       readonly key: Uint8Array;
       readonly removal?: RecordRemoval | undefined;
     };
+
+/** Says that a record is a part of an open proposal, so that a log need not store its bytes again. */
+export interface Enclosure {
+  /** The key of the proposal, and the checksum that ends its value. */
+  readonly key: Uint8Array;
+  readonly checksum: number;
+  /** Where the record starts in that value. */
+  readonly offset: number;
+}
 
 /** Identifies a cleanup: that of all unowned ranges, or that of a dropped namespace, by its id. */
 export type RemovalGroup = 'unowned' | number;

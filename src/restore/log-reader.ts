@@ -18,6 +18,7 @@ import {
   frameEntries,
   headOf,
   isDataKey,
+  isShared,
   readWatermarkKey,
   type TombstoneKind,
   plainValue,
@@ -39,6 +40,7 @@ import {
   type KeyEvent,
   type VoteEvent,
 } from './log-events.js';
+import { SharedValues } from './shared-values.js';
 
 /** Larger records are not sorted. They are read from the backup again if they win. */
 const INLINE_BYTES = 512;
@@ -100,6 +102,7 @@ export class LogReader {
   #watermarks: Record<number, KindRuns> | undefined;
   #passedAt: Origin | undefined;
   #corruptValues = 0;
+  #shared = new SharedValues();
   #segment: SegmentName | undefined;
 
   constructor(parts: LogReaderParts) {
@@ -118,6 +121,7 @@ export class LogReader {
   /** Adds the next frame. @throws KvError */
   async add(frame: Frame, reader: SegmentReader, segment: SegmentName): Promise<void> {
     this.#segment = segment;
+    if (frame.isFirst) this.#shared = new SharedValues();
     const entries = [...frameEntries(frame)];
     if (entries.some(({ operation }) => (ceilingOf(operation) ?? 0) > this.#parts.atMs))
       this.#passedAt ??= { segment: frame.segment, position: frame.position };
@@ -127,12 +131,16 @@ export class LogReader {
     let position = bodyAt;
     for (const { operation, place } of entries) {
       if (operation.kind === 'put' && place !== undefined) {
-        position += place.length;
-        const value = body.subarray(place.position - bodyAt, position - bodyAt);
-        this.#put({ key: operation.key, value: plainValue(operation.key, value, place), place });
-      } else if (operation.kind === 'remove')
+        const { key } = operation;
+        const value = isShared(frame, place)
+          ? this.#shared.valueOf(key, place)
+          : body.subarray(position - bodyAt, (position += place.length) - bodyAt);
+        this.#shared.put(key, place, value);
+        this.#put({ key, value: plainValue(key, value, place), place });
+      } else if (operation.kind === 'remove') {
+        this.#shared.remove(operation.key);
         this.#remove(operation.key, { segment: frame.segment, position });
-      else if (operation.kind === 'carried') this.#remove(operation.key, operation.origin);
+      } else if (operation.kind === 'carried') this.#remove(operation.key, operation.origin);
       else if (operation.kind === 'put-raw') this.#setRaw(operation.key, operation.value);
       else if (operation.kind === 'remove-raw') this.#setRaw(operation.key, NO_BYTES);
     }

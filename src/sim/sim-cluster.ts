@@ -1,5 +1,6 @@
 import { KvClient, type ClientOptions } from '../client/client.js';
 import type { ClientConnection, ClientTransport, Endpoint } from '../client/transport.js';
+import { FINISHED_FORMAT } from '../core/features.js';
 import { DEFAULT_SETTINGS, type ClusterSettings } from '../core/settings.js';
 import type { Buggify } from '../env/buggify.js';
 import { pause } from '../env/pause.js';
@@ -92,7 +93,7 @@ export class SimCluster {
     dc: 'dc1',
   });
   /** Settings for the cluster that `boot` creates. */
-  settings: ClusterSettings = DEFAULT_SETTINGS;
+  settings: ClusterSettings = { ...DEFAULT_SETTINGS, finishedFormat: FINISHED_FORMAT };
   /** The machines that start with `--accept-rollback`, until their node is up. */
   readonly acceptingRollback = new Set<string>();
   /** How often the files of each machine's data directory were replaced by a copy. */

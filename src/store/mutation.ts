@@ -1,7 +1,7 @@
 import type { KvError } from '../core/errors.js';
 import type { RecordHead, StoredRecord } from '../core/version/record.js';
 import type { Version } from '../core/version/version.js';
-import type { BatchOperation, RecordRemoval, RemovalGroup } from '../env/storage.js';
+import type { BatchOperation, Enclosure, RecordRemoval, RemovalGroup } from '../env/storage.js';
 import type { SpaceUse } from './disk-reserve.js';
 
 /** A record to merge into the store. */
@@ -99,6 +99,7 @@ export interface Update extends RecordQuery {
 export interface DecidedRecord {
   readonly dataKey: Uint8Array;
   readonly record: StoredRecord;
+  readonly within?: Enclosure | undefined;
 }
 
 /** A record that `checkCopy` has verified. */
@@ -176,6 +177,7 @@ export interface PendingMerge extends PendingChange {
   readonly repair: boolean;
   readonly reportsNew?: true | undefined;
   readonly compressed?: Uint8Array | undefined;
+  readonly within?: Enclosure | undefined;
   /** Whether the key is certainly absent from every batch so far, which saves reading it. */
   readonly isAbsent?: (() => boolean) | undefined;
 }

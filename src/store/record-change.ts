@@ -1,6 +1,6 @@
 import type { DecodedHead } from '../core/version/record-codec.js';
 import type { StoredRecord } from '../core/version/record.js';
-import type { BatchOperation, RecordRemoval } from '../env/storage.js';
+import type { BatchOperation, Enclosure, RecordRemoval } from '../env/storage.js';
 
 /** A batch's net change to one record. */
 export interface RecordChange {
@@ -12,6 +12,8 @@ export interface RecordChange {
   readonly isCold?: boolean | undefined;
   /** `after` as another store has compressed it. */
   readonly compressed?: Uint8Array | undefined;
+  /** The open proposal in which `after` is already logged. */
+  readonly within?: Enclosure | undefined;
   /** Set if the record goes with its whole range. */
   readonly removal?: RecordRemoval | undefined;
 }

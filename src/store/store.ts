@@ -13,6 +13,7 @@ import type {
   StorageOptions,
   StoragePage,
 } from '../env/storage.js';
+import type { Eventually } from '../stdx/eventually.js';
 import { transientBytes } from '../stdx/transient-bytes.js';
 import { outcomesOf, writeWithRetry } from './background-store.js';
 import { AddedRecords } from './added-records.js';
@@ -38,7 +39,7 @@ import {
 import { QUEUE_OVERHEAD, queuedBytesOf } from './mutation-queue.js';
 import { readOpenedShard, type OpenedShard, type StoreParts } from './opened-shard.js';
 import type { PurgeWatermarks } from './purge-watermarks.js';
-import { readMany, type Raw } from './read-many.js';
+import { readMany, unreadable, type Raw } from './read-many.js';
 import type { RecordBytes } from './record-bytes.js';
 import { RecordCache } from './record-cache.js';
 import { SequenceMarkers } from './sequence-markers.js';
@@ -387,6 +388,14 @@ export class Store {
     const error = this.#refusal();
     if (error !== undefined) throw error;
     return values;
+  }
+
+  /** Like `readSystem` for one key, but answers at once if it needs no disk. It rejects, and does not throw. */
+  readSystemKey(key: Uint8Array): Eventually<Raw<Uint8Array>> {
+    const error = this.#refusal();
+    if (error !== undefined) return Promise.reject(error);
+    const value = this.#storage.get(key);
+    return value instanceof Promise ? value.catch(unreadable) : value;
   }
 
   /** Iterates in key order over a snapshot taken at the call, which excludes in-flight writes. */

@@ -285,8 +285,8 @@ export class WriteBatch implements BatchLoad {
    */
   churnBytes(): number {
     let bytes = 0;
-    for (const { dataKey, before, after, isCold } of this.changes())
-      if (before !== undefined && isCold !== true)
+    for (const { dataKey, before, after, isCold, within } of this.changes())
+      if (before !== undefined && isCold !== true && within === undefined)
         bytes += dataKey.length + (after?.encodedBytes ?? 0);
     for (const operation of this.#system)
       if (operation.type === 'put' && isRecordKey(operation.key))
@@ -302,8 +302,10 @@ export class WriteBatch implements BatchLoad {
       if (!changed || typeof held === 'string') continue;
       assert(before !== 'unread', 'a changed record has been read');
       assert(held === undefined || 'encoded' in held, 'a written record has its value');
-      const compressed = merged?.record === held ? merged?.compressed : undefined;
-      changes.push({ dataKey, before, after: held, isCold, compressed, removal });
+      const source = merged?.record === held ? merged : undefined;
+      const compressed = source?.compressed;
+      const within = source?.within;
+      changes.push({ dataKey, before, after: held, isCold, compressed, within, removal });
     }
     return changes;
   }
@@ -334,18 +336,19 @@ export class WriteBatch implements BatchLoad {
 
 /** Sets `isNew` only for cold keys, because the log does not cache the location of a new key. */
 function operationOf(change: RecordChange): BatchOperation {
-  const { dataKey: key, before, after, isCold, compressed, removal } = change;
+  const { dataKey: key, before, after, isCold, compressed, within, removal } = change;
   if (after === undefined) return { type: 'del', key, removal };
   const isNew = isCold === true && before === undefined;
-  return { type: 'put', key, value: after.encoded, isNew, compressed };
+  return { type: 'put', key, value: after.encoded, isNew, compressed, within };
 }
 
 /** The system write that carries a decided record reports its size and outcome. */
-function mergeOf({ dataKey, record }: DecidedRecord): PendingMerge {
+function mergeOf({ dataKey, record, within }: DecidedRecord): PendingMerge {
   return {
     kind: 'merge',
     dataKey,
     record,
+    within,
     repair: true,
     isDecision: true,
     deadlineMs: undefined,

@@ -2,7 +2,7 @@ import type { KvClient } from '../../client/client.js';
 import { describedEndpoint } from '../member-endpoint.js';
 
 /**
- * Allows the early purge. The node checks that all others are up.
+ * Turns the new features on. The node checks that all others are up.
  * @throws KvError KV_SETTING_REFUSED, KV_NO_VOTER_MAJORITY
  */
 export async function finishUpgrade(client: KvClient): Promise<void> {

@@ -1,4 +1,4 @@
-import { FEATURES } from '../../core/features.js';
+import { FINISHED_FORMAT } from '../../core/features.js';
 import { migrationText } from '../../core/views/log-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { wrapText } from '../../host/text-width.js';
@@ -89,10 +89,9 @@ function nextCommands(view: UpgradeView, done: number): readonly string[] {
   return [done < view.nodes.length ? 'kv cluster restart --dry-run' : 'kv storage show'];
 }
 
-/** Whether all nodes could purge early, but the cluster still keeps its way back. */
+/** Whether all nodes could use every feature, but the cluster still keeps its way back. */
 function isUnfinished({ targetFormat, formatInUse }: UpgradeView): boolean {
-  const { format } = FEATURES.earlyPurge;
-  return targetFormat >= format && (formatInUse ?? 0) < format;
+  return targetFormat >= FINISHED_FORMAT && (formatInUse ?? 0) < FINISHED_FORMAT;
 }
 
 function featureText({ waitsFor, unconfirmed }: UpgradeFeature): string {
@@ -104,7 +103,7 @@ function featureText({ waitsFor, unconfirmed }: UpgradeFeature): string {
 function nextStep(view: UpgradeView, { ranges }: StatusView): string {
   const { nodes, targetRelease } = view;
   if (view.complete && isUnfinished(view))
-    return 'The upgrade is complete on every node. Until you finish it, you can go back, and expired values are kept as long as deletes.';
+    return 'The upgrade is complete on every node. Until you finish it, you can go back, and the new features wait.';
   const silent = namesText(namesOf(nodes, ({ upgrade }) => upgrade === 'unknown'));
   if (silent !== '')
     return `No response from ${silent}. Stop no other node without checking that it is safe.`;

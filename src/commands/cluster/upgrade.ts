@@ -29,7 +29,7 @@ A node is upgraded if it runs the version of this command, or of --to, and no ot
       summary: 'exit with 5 unless every node responds, is upgraded and has migrated its data',
     }),
     finish: Flags.boolean({
-      summary: 'allow the early purge of expired values, and raise the metadata format for good',
+      summary: 'turn the new features on, and raise the metadata format for good',
       exclusive: ['check', 'to'],
     }),
     to: Flags.string({

@@ -20,7 +20,7 @@ export type NodeId = string;
  * replacement in place, rack changes, derived replication and healing, 9 adds change feeds, 10
  * adds changes of the settings, and 11 adds the early purge and a namespace's own grace period.
  */
-export const METADATA_FORMAT = 11;
+export const METADATA_FORMAT = 12;
 
 export interface NodeAddresses {
   /** The advertised host for all three ports. */

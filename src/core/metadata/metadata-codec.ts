@@ -137,6 +137,7 @@ const readSettings: Read<ClusterSettings> = objectOf({
   chosen: optional(mapOf((reader) => reader.countOrText())),
   graceChange: optional(objectOf({ atMs: count, formerAgeMs: count })),
   earlyPurgeSinceMs: optional(count),
+  finishedFormat: optional(count),
 });
 
 const NAMESPACE_SPEC = {

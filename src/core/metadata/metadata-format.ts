@@ -73,6 +73,8 @@ const SINCE = {
  * several additions needs the newest of them.
  */
 export function formatOf(change: MetadataChange): number {
+  if ('settings' in change && change.settings.finishedFormat !== undefined)
+    return change.settings.finishedFormat;
   if ('settings' in change && change.settings.earlyPurgeSinceMs !== undefined)
     return SINCE.earlyPurge;
   if (change.kind === 'create-namespace') {

@@ -1,6 +1,7 @@
 import { exactDuration, parseDuration } from '../../stdx/duration.js';
 import { exactSize, parseSize } from '../../stdx/size.js';
 import { badUsage, KvError } from '../errors.js';
+import { FINISHED_FORMAT } from '../features.js';
 import { graceOf } from '../repair/cut-offs.js';
 import { GRACE_CHANGE_MS, forgottenAgeAt } from '../repair/forgotten-age.js';
 import { purgePolicyOf } from '../repair/purge-policy.js';
@@ -87,11 +88,15 @@ export function editSettings(
   return concernsPurges ? withGraceChange(before, after, atMs) : after;
 }
 
-/** Returns the settings with which expired values are purged early, or the same if they are. */
+/** Returns the settings with which every feature is available, or the same if it is. */
 export function finishUpgrade(before: ClusterSettings, atMs: number): ClusterSettings {
-  if (before.earlyPurgeSinceMs !== undefined) return before;
+  const finished =
+    before.finishedFormat === FINISHED_FORMAT
+      ? before
+      : { ...before, finishedFormat: FINISHED_FORMAT };
+  if (before.earlyPurgeSinceMs !== undefined) return finished;
   const earlyPurgeSinceMs = atMs + GRACE_CHANGE_MS;
-  return withGraceChange(before, { ...before, earlyPurgeSinceMs }, atMs);
+  return withGraceChange(before, { ...finished, earlyPurgeSinceMs }, atMs);
 }
 
 function withGraceChange(
@@ -169,6 +174,10 @@ export function describeSettings(before: ClusterSettings, after: ClusterSettings
       ? []
       : `${name} changes from ${text(before)} to ${text(after)}`;
   });
-  if (before.earlyPurgeSinceMs !== after.earlyPurgeSinceMs) changes.push('the upgrade is finished');
+  if (
+    before.earlyPurgeSinceMs !== after.earlyPurgeSinceMs ||
+    before.finishedFormat !== after.finishedFormat
+  )
+    changes.push('the upgrade is finished');
   return changes.join(', ') || 'the cluster settings change';
 }

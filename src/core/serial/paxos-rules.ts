@@ -1,7 +1,14 @@
 import { assert } from '../../stdx/assert.js';
 import type { RecordHead } from '../version/record.js';
 import { compareVersions, type Version } from '../version/version.js';
-import type { AcceptorState, OpenProposal, Proposal, Vote } from './serial-messages.js';
+import type {
+  AcceptorState,
+  OfferBasis,
+  OpenProposal,
+  PartitionState,
+  Proposal,
+  Vote,
+} from './serial-messages.js';
 
 /** The lowest ballot of a millisecond. */
 export function ballotAt(ms: number): Version {
@@ -138,6 +145,20 @@ export function quorumStateOf(
   };
 }
 
+/** Interprets one replica's state as if a quorum shared it. A peer that `confirms` it makes that true. */
+export function presumedStateOf(state: PartitionState): QuorumState {
+  const { watermarkMs } = state;
+  const version = lastVoteOf(state, watermarkMs)?.version;
+  return {
+    version,
+    proposal: version && openWith([state], version)?.proposal,
+    isDecided: true,
+    isAgreed: true,
+    after: (version?.ms ?? 0) > watermarkMs ? version : undefined,
+    watermarkMs,
+  };
+}
+
 /** Returns the open proposal with this version, from the first replica that has it. */
 export function openWith(
   states: readonly (AcceptorState | undefined)[],
@@ -164,6 +185,31 @@ export function lastVoteOf({ head, open }: AcceptorState, watermarkMs: number): 
   const isOpen = open !== undefined && isAbove(open.ballot, head?.ballot);
   const vote = isOpen ? { ballot: open.ballot, version: open.proposal.version } : head;
   return vote !== undefined && vote.ballot.ms > watermarkMs ? vote : undefined;
+}
+
+/**
+ * Whether a peer's state adds nothing to the basis of an offer. A prepare on both replicas would then
+ * have found the same vote, decided and agreed, and the same records and receipts.
+ * @param state has the versions of the basis's keys, and the receipts of its ids
+ */
+export function confirms(state: PartitionState, basis: OfferBasis, nowMs: number): boolean {
+  const vote = lastVoteOf(state, basis.watermarkMs);
+  const isDecided =
+    vote === undefined ||
+    basis.isCommitted ||
+    vote === state.head ||
+    isSame(vote.ballot, basis.vote?.ballot);
+  return (
+    state.watermarkMs <= basis.watermarkMs &&
+    isSame(vote?.version, basis.vote?.version) &&
+    isDecided &&
+    state.copies.every(
+      (copy, at) =>
+        copy === undefined || (!(copy instanceof Uint8Array) && !isAbove(copy, basis.versions[at])),
+    ) &&
+    state.receipts.length === 0 &&
+    nowMs < basis.idsUntilMs
+  );
 }
 
 /** Whether a record is newer than the decision that the votes name, and too recent to have lost its vote to a purge. */

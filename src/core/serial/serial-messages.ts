@@ -74,6 +74,26 @@ export interface PartitionState extends AcceptorState {
   readonly page?: PartitionPage | undefined;
 }
 
+/** What a coordinator read on its own replica. A peer votes for an offer only if it knows no more. */
+export interface OfferBasis {
+  /** The coordinator's last vote, and whether it has committed that. */
+  readonly vote: Vote | undefined;
+  readonly isCommitted: boolean;
+  readonly watermarkMs: number;
+  readonly keys: readonly Uint8Array[];
+  /** The version of each key's record. */
+  readonly versions: readonly (Version | undefined)[];
+  readonly ids: readonly Uint8Array[];
+  /** From this time on, the receipt of one of the ids may be gone. */
+  readonly idsUntilMs: number;
+  readonly onlyDeletes: boolean;
+}
+
+/** A decision that a replica has accepted. */
+export interface BareCommit extends Vote {
+  readonly partition: Uint8Array;
+}
+
 /** A step of Paxos in one partition. */
 export type PartitionRequest = PartitionStep & {
   /** The ballot needs every voter, so even one with lost or corrupt state takes part. */
@@ -97,6 +117,10 @@ type PartitionStep =
       readonly range?: PartitionRange | undefined;
     }
   | ({ readonly kind: 'accept' } & OpenProposal)
+  /** A prepare and an accept in one turn. */
+  | ({ readonly kind: 'offer'; readonly basis: OfferBasis } & OpenProposal)
+  /** The vote that completes a quorum. The proposal is then decided, so the replica commits it at once. */
+  | ({ readonly kind: 'decide' } & OpenProposal)
   /**
    * Tells a replica that a proposal is decided. `proposal` carries the content for a replica that
    * has not accepted it.
@@ -131,6 +155,8 @@ export type RangeRequest =
 export type SerialRequestBody =
   | PartitionRequest
   | RangeRequest
+  /** Commits of several partitions, which wait for the replica's next sync. */
+  | { readonly kind: 'commits'; readonly commits: readonly BareCommit[] }
   /** Asks an owner to coordinate a client's request. */
   | { readonly kind: 'forward'; readonly request: ClientRequest };
 
@@ -143,6 +169,10 @@ export type SerialReplyBody =
   /** The replica does not have the decision that the request refers to. */
   | { readonly kind: 'lacks' }
   | { readonly kind: 'done' }
+  /** The replica knows more than an offer's basis, and will never vote for that offer. */
+  | { readonly kind: 'differs' }
+  /** The positions of the commits in a list that the replica has not applied. */
+  | { readonly kind: 'committed'; readonly missed: readonly number[] }
   | { readonly kind: 'decision'; readonly proposal: Proposal }
   /** `lostBelowMs` bounds the ballots that this replica may have forgotten; 0 without data loss. */
   | {
@@ -163,7 +193,7 @@ export interface SerialRequest {
   readonly kind: 'serial';
   readonly epoch: number;
   readonly namespace: number;
-  /** The partition; empty for a request about a range. */
+  /** The partition; empty for a request about several. */
   readonly key: Uint8Array;
   readonly body: SerialRequestBody;
 }
@@ -172,6 +202,12 @@ export interface SerialReply {
   readonly kind: 'serial';
   readonly stamp: Stamp;
   readonly body: SerialReplyBody;
+}
+
+/** Returns the proposal for which a request asks a vote, if any. */
+export function proposedIn(body: SerialRequestBody): Proposal | undefined {
+  const { kind } = body;
+  return kind === 'accept' || kind === 'offer' || kind === 'decide' ? body.proposal : undefined;
 }
 
 /** An upper bound on the fixed fields of one part of a message. */
@@ -191,8 +227,15 @@ export function requestBodyBytes(body: SerialRequestBody): number {
     case 'prepare':
       return 2 * PART_BYTES + listBytes(body.keys) + listBytes(body.ids) + rangeBytes(body.range);
     case 'accept':
+    case 'decide':
     case 'commit':
       return PART_BYTES + proposalBytes(body.proposal);
+    case 'offer': {
+      const { keys, ids } = body.basis;
+      return 2 * PART_BYTES + proposalBytes(body.proposal) + listBytes(keys) + listBytes(ids);
+    }
+    case 'commits':
+      return PART_BYTES + listBytes(body.commits.map(({ partition }) => partition));
     case 'list-open':
       return PART_BYTES + (body.after?.length ?? 0) + 8 * body.runs.length;
     case 'list-heads':
@@ -220,6 +263,7 @@ export function replyBodyBytes(body: SerialReplyBody): number {
   }
   if (body.kind === 'decision') return proposalBytes(body.proposal);
   if (body.kind === 'open') return PART_BYTES + listBytes(body.partitions);
+  if (body.kind === 'committed') return PART_BYTES + 2 * body.missed.length;
   if (body.kind === 'entries')
     return PART_BYTES + entryBytes(body.entries) + (body.until?.length ?? 0);
   return PART_BYTES;

@@ -13,7 +13,7 @@ import {
   writeReceipt,
   writeReceipts,
 } from './proposal-fields.js';
-import type { OpenProposal, Receipt, Vote } from './serial-messages.js';
+import type { KeyValue, OpenProposal, Proposal, Receipt, Vote } from './serial-messages.js';
 
 /** First byte of every key that holds Paxos state: `p`. */
 export const STATE_PREFIX = 0x70;
@@ -44,7 +44,10 @@ export function isReceiptKey(key: Uint8Array): boolean {
 }
 
 const FORMAT = 1;
+/** The format of a head with `keepsReceipts`. */
+const KEEPING_FORMAT = 2;
 const CHECKSUM = 4;
+const LENGTH = 4;
 const NO_ID = new Uint8Array(0);
 
 /** Identifies a partition in a store. */
@@ -58,6 +61,8 @@ export interface PartitionAddress {
 export interface Head extends Vote {
   readonly receipts: readonly Receipt[];
   readonly written: readonly { readonly key: Uint8Array; readonly version: Version }[];
+  /** The receipts of generated ids have no entries of their own. Whoever replaces the head writes them. */
+  readonly keepsReceipts?: boolean | undefined;
 }
 
 /** Encodes `p | kind u8 | namespace u32be | token u32be | length u16be | partition | id`. */
@@ -107,9 +112,10 @@ function keyStart(kind: number, namespace: number, token: number): FieldWriter {
 
 export function encodeHead(
   key: Uint8Array,
-  { ballot, version, receipts, written }: Head,
+  { ballot, version, receipts, written, keepsReceipts }: Head,
 ): Uint8Array {
-  const fields = new FieldWriter().u8(FORMAT).version(ballot).version(version);
+  const format = keepsReceipts === true ? KEEPING_FORMAT : FORMAT;
+  const fields = new FieldWriter().u8(format).version(ballot).version(version);
   writeReceipts(fields, receipts);
   return withChecksum(
     key,
@@ -119,16 +125,26 @@ export function encodeHead(
 
 /** Decodes a stored head. Like the other decoders, it returns undefined for a damaged value. */
 export function decodeHead(key: Uint8Array, value: Uint8Array): Head | undefined {
-  return readChecked(key, value, (fields) => ({
+  if (!isIntact(key, value)) return undefined;
+  const keepsReceipts = value[0] === KEEPING_FORMAT;
+  return parse(value, keepsReceipts ? KEEPING_FORMAT : FORMAT, (fields) => ({
     ballot: fields.version(),
     version: fields.version(),
     receipts: readReceipts(fields),
     written: fields.list(() => ({ key: fields.bytes(), version: fields.version() })),
+    keepsReceipts: keepsReceipts || undefined,
   }));
 }
 
 export function encodeOpen(key: Uint8Array, { ballot, proposal }: OpenProposal): Uint8Array {
   return withChecksum(key, writeProposal(new FieldWriter().u8(FORMAT).version(ballot), proposal));
+}
+
+/** Returns where each record of a proposal starts in the result of `encodeOpen`, which ends with them. */
+export function recordOffsets({ records }: Proposal, encoded: Uint8Array): readonly number[] {
+  const sizeOf = ({ key, value }: KeyValue): number => 2 * LENGTH + key.length + value.length;
+  let end = records.reduce((at, record) => at - sizeOf(record), encoded.length - CHECKSUM);
+  return records.map((record) => (end += sizeOf(record)) - record.value.length);
 }
 
 export function decodeOpen(key: Uint8Array, value: Uint8Array): OpenProposal | undefined {
@@ -161,9 +177,12 @@ function readChecked<T>(
   value: Uint8Array,
   read: (fields: FieldReader) => T,
 ): T | undefined {
+  return isIntact(key, value) ? parse(value, FORMAT, read) : undefined;
+}
+
+function isIntact(key: Uint8Array, value: Uint8Array): boolean {
   const end = value.length - CHECKSUM;
-  if (end < 0 || readU32be(value, end) !== crc32c(value, crc32c(key), end)) return undefined;
-  return parse(value, FORMAT, read);
+  return end >= 0 && readU32be(value, end) === crc32c(value, crc32c(key), end);
 }
 
 /**

@@ -146,7 +146,8 @@ export class SettingsAdmin {
     const from = purgePolicyOf(before);
     const to = purgePolicyOf(after);
     const dropsHints = after.hintWindowMs < before.hintWindowMs;
-    const finishes = to.hasExpiryCutOff !== from.hasExpiryCutOff;
+    const finishes =
+      to.hasExpiryCutOff !== from.hasExpiryCutOff || after.finishedFormat !== before.finishedFormat;
     const isSame = to.forgottenAgeMs === from.forgottenAgeMs && after.graceMs === before.graceMs;
     if (isSame && !dropsHints && !finishes) return;
     const away = await this.#behind(view, attempt);

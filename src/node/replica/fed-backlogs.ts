@@ -1,6 +1,7 @@
 import type { DataRequest } from '../../core/messages.js';
 import type { FedBacklog } from '../../core/pace-limits.js';
 import { tokenOf } from '../../core/ring/token.js';
+import { proposedIn } from '../../core/serial/serial-messages.js';
 import { decodeSiblingWrite } from '../../core/siblings/set-codec.js';
 import { expiryOfRecord, isTombstoneRecord } from '../../core/version/record-codec.js';
 import type { RecordHead } from '../../core/version/record.js';
@@ -39,8 +40,9 @@ function writesOf(request: DataRequest, wallMs: number): { key: Uint8Array; fate
   const { key } = request;
   if (request.kind === 'write' && request.background !== true && !request.repair)
     return [{ key, fate: fateOf(request.record) }];
-  if (request.kind === 'serial' && request.body.kind === 'accept')
-    return request.body.proposal.records.map((one) => ({ key: one.key, fate: fateOf(one.value) }));
+  const proposal = request.kind === 'serial' ? proposedIn(request.body) : undefined;
+  if (proposal !== undefined)
+    return proposal.records.map((one) => ({ key: one.key, fate: fateOf(one.value) }));
   if (request.kind !== 'assign') return [];
   const write = decodeSiblingWrite(request.write);
   if (write === undefined) return [];

@@ -1,6 +1,7 @@
 import { LIMITS } from '../../core/limits.js';
 import type { DataReply, DataRequest } from '../../core/messages.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import { proposedIn } from '../../core/serial/serial-messages.js';
 import { oversizedReply } from '../../core/siblings/oversized-set.js';
 import type { HlcService } from '../../core/version/hlc.js';
 import { mapped } from '../../stdx/filled.js';
@@ -250,7 +251,7 @@ function kindOf(request: DataRequest): RequestKind | undefined {
     case 'serial': {
       const { kind } = request.body;
       if (kind === 'inspect' || kind === 'prepare') return 'read';
-      return kind === 'accept' || kind === 'forward' ? 'write' : undefined;
+      return kind === 'forward' || proposedIn(request.body) !== undefined ? 'write' : undefined;
     }
   }
 }

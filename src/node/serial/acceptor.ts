@@ -1,7 +1,9 @@
 import { expected, KvError } from '../../core/errors.js';
+import { isAvailable } from '../../core/features.js';
 import {
   afterCommit,
   assertAcceptorAdvances,
+  confirms,
   higherOf,
   highestBallot,
   isAbove,
@@ -12,23 +14,16 @@ import {
   replyBodyBytes,
   proposalBytes,
   type OpenProposal,
-  type PartitionPage,
   type PartitionRequest,
-  type PartitionRange,
   type PartitionState,
   type Proposal,
-  type Receipt,
   type SerialReplyBody,
   type Vote,
 } from '../../core/serial/serial-messages.js';
 import {
   decodeHead,
   decodeOpen,
-  decodeReceipt,
   decodeStateKey,
-  encodeHead,
-  encodeOpen,
-  encodeReceipt,
   OPEN_KEYS,
   STATE_KEYS,
   STATE_KIND,
@@ -37,38 +32,42 @@ import {
   type PartitionAddress,
 } from '../../core/serial/state-format.js';
 import { highestOf } from '../../core/version/hlc.js';
-import { isTombstoneRecord, versionOfRecord } from '../../core/version/record-codec.js';
+import { isTombstoneRecord } from '../../core/version/record-codec.js';
 import type { Version } from '../../core/version/version.js';
-import type { BatchOperation } from '../../env/storage.js';
 import { assert } from '../../stdx/assert.js';
 import { hex32 } from '../../stdx/bytes.js';
-import { formatSize } from '../../stdx/size.js';
+import { whenReady, type Eventually } from '../../stdx/eventually.js';
 import {
   takeEntries,
-  type DecidedRecord,
   type DiskReserve,
   type DurableHlc,
   type SpaceUse,
   type Store,
-  type SystemWrite,
 } from '../../store/api/access.js';
 import type { ContextParts } from '../services.js';
 import type { BallotGate } from './ballot-gate.js';
+import type { CommitQueue } from './commit-queue.js';
+import { LaneWrite, type LaneWriteParts } from './lane-write.js';
 import type { Lane, Lanes } from './lanes.js';
-import type { ReceiptFilter } from './receipt-filter.js';
-import { isDamaged } from './receipts.js';
+import { damagedReceipt, keptBy, LOST_IDS, NO_RECEIPTS } from './receipts.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
-import { verifyRecords, type StateStore } from './state-store.js';
+import {
+  checkSize,
+  readStep,
+  receiptsFor,
+  type StepReadParts,
+  type StepReads,
+} from './step-reads.js';
 
-export interface AcceptorParts extends ContextParts<'clock' | 'events'> {
-  readonly hlc: Pick<DurableHlc, 'observe' | 'read' | 'isReserved'>;
+export interface AcceptorParts
+  extends ContextParts<'clock' | 'events'>, StepReadParts, LaneWriteParts {
+  readonly hlc: Pick<DurableHlc, 'observe' | 'read' | 'ownMs' | 'isReserved'>;
   readonly store: Pick<Store, 'scan' | 'sequence'>;
   readonly reserve: Pick<DiskReserve, 'refuse'>;
-  readonly state: StateStore;
   readonly lanes: Lanes;
   readonly gate: BallotGate;
-  readonly filter: ReceiptFilter;
-  readonly readRange: (address: PartitionAddress, range: PartitionRange) => Promise<PartitionPage>;
+  /** The commits that wait for the next sync. */
+  readonly parked: Pick<CommitQueue, 'flush'>;
   readonly isOwned: (address: PartitionAddress) => boolean;
 }
 
@@ -76,19 +75,15 @@ type RequestOf<K extends PartitionRequest['kind']> = Extract<PartitionRequest, {
 
 const DONE: SerialReplyBody = { kind: 'done' };
 const LACKS: SerialReplyBody = { kind: 'lacks' };
-const NOTHING_READ: StepReads = { copies: [], receipts: [] };
-const NO_IDS: readonly Uint8Array[] = [];
+const DIFFERS: SerialReplyBody = { kind: 'differs' };
 
 /** Receives the reply to a step, exactly once and possibly at once. */
 export type OnReply = (reply: SerialReplyBody | KvError) => void;
 
-/** What a reply to `inspect` or `prepare` needs from the store. */
-type StepReads = Pick<PartitionState, 'copies' | 'receipts' | 'page'>;
-
 /** A decided change. Submit its write before any await, and call `applied` when it is durable. */
 interface Change {
   readonly kind: 'change';
-  readonly write: SystemWrite;
+  readonly write: LaneWrite;
   readonly applied: () => SerialReplyBody;
 }
 
@@ -126,8 +121,11 @@ export class Acceptor {
       void this.#fetch(lane, request.version).then(done, fail);
       return;
     }
-    const reading = this.#read(lane, request);
-    if (reading === undefined) this.#carryOut(this.#decide(lane, request, NOTHING_READ), done);
+    // Only an inspection neither needs nor replaces the receipts that the head keeps.
+    const isLoaded = request.kind === 'inspect' ? lane.isLoaded : lane.kept !== undefined;
+    const load = isLoaded ? undefined : () => this.load(lane);
+    const reading = readStep(this.#parts, { address: lane.address, load }, request);
+    if (!(reading instanceof Promise)) this.#carryOut(this.#decide(lane, request, reading), done);
     else
       void reading.then((read) => {
         this.#carryOut(this.#decide(lane, request, read), done);
@@ -135,20 +133,22 @@ export class Acceptor {
   }
 
   /** Reads a lane's head from the store. */
-  async load(lane: Lane): Promise<Head | undefined> {
+  load(lane: Lane): Eventually<Head | undefined> {
     const key = stateKey(STATE_KIND.head, lane.address);
-    const value = await this.#parts.state.get(key);
-    const head = value instanceof Uint8Array ? decodeHead(key, value) : undefined;
-    lane.head = head && { ballot: head.ballot, version: head.version };
-    lane.isLoaded = true;
-    if (value !== undefined && head === undefined) this.#noteDamage(lane);
-    return head;
+    return whenReady(this.#parts.state.get(key), (value) => {
+      const head = value instanceof Uint8Array ? decodeHead(key, value) : undefined;
+      lane.head = head && { ballot: head.ballot, version: head.version };
+      lane.kept = head === undefined ? NO_RECEIPTS : keptBy(head);
+      lane.isLoaded = true;
+      if (value !== undefined && head === undefined) this.#noteLostHead(lane);
+      return head;
+    });
   }
 
   /** Takes over another owner's head, unless this replica lacks the records that it stands for. */
   async adopt(lane: Lane, head: Head): Promise<void> {
     const { ballot, version } = head;
-    if (!lane.isLoaded) await this.load(lane);
+    if (lane.kept === undefined) await this.load(lane);
     const commit = {
       kind: 'commit',
       ballot,
@@ -164,7 +164,7 @@ export class Acceptor {
       (copy, at) => !(copy instanceof Uint8Array) && !isAbove(head.written[at]!.version, copy),
     );
     if (isHeld && isAbove(version, lane.damagedBelow))
-      await this.#storeChange(this.#learn(lane, head, []));
+      await this.#storeChange(this.#learn(lane, head, (write, vote) => write.adopt(vote, head)));
   }
 
   /** Removes a head at or below the purge watermark. */
@@ -177,10 +177,12 @@ export class Acceptor {
       head.ballot.ms > state.watermarkOf(lane.address)
     )
       return;
-    await state.write({
-      operations: [{ type: 'del', key: stateKey(STATE_KIND.head, lane.address) }],
-      priority: 'background',
-    });
+    const write = new LaneWrite(this.#parts, lane);
+    write.removeHead();
+    // A receipt has live priority, so that no commit overtakes it.
+    const { operations } = write;
+    await state.write({ operations, priority: operations.length > 1 ? 'live' : 'background' });
+    write.applied();
     lane.head = undefined;
   }
 
@@ -201,11 +203,14 @@ export class Acceptor {
 
   #decide(
     lane: Lane,
-    request: RequestOf<'inspect' | 'prepare' | 'accept' | 'commit'>,
+    request: Exclude<PartitionRequest, RequestOf<'fetch'>>,
     read: StepReads,
   ): SerialReplyBody | Change | KvError {
     try {
-      if (request.kind === 'accept') return this.#accept(lane, request);
+      if (request.kind === 'accept' || request.kind === 'decide')
+        return this.#refusalOf(lane, request) ?? this.#vote(lane, request);
+      if (request.kind === 'offer')
+        return this.#refusalOf(lane, request) ?? this.#takeOffer(lane, request, read);
       if (request.kind === 'commit') return this.#commit(lane, request);
       return this.#reportState(lane, request, read);
     } catch (error) {
@@ -214,11 +219,14 @@ export class Acceptor {
   }
 
   #carryOut(decided: SerialReplyBody | Change | KvError, done: OnReply): void {
-    if (decided instanceof KvError || decided.kind !== 'change') done(decided);
-    else
-      this.#parts.state.submit(decided.write, (error) => {
-        done(error ?? decided.applied());
-      });
+    if (decided instanceof KvError || decided.kind !== 'change') {
+      done(decided);
+      return;
+    }
+    this.#parts.state.submit(decided.write, (error) => {
+      done(error ?? decided.applied());
+    });
+    this.#parts.parked.flush();
   }
 
   async #storeChange(decided: SerialReplyBody | Change): Promise<SerialReplyBody> {
@@ -227,114 +235,53 @@ export class Acceptor {
     return decided.applied();
   }
 
-  /** Loads the lane and reads what a step asks for. Returns undefined if there is nothing to read. */
-  #read(
-    lane: Lane,
-    request: RequestOf<'inspect' | 'prepare' | 'accept' | 'commit'>,
-  ): Promise<StepReads> | undefined {
-    if (request.kind === 'accept' || request.kind === 'commit')
-      return lane.isLoaded ? undefined : this.load(lane).then(() => NOTHING_READ);
-    const { filter } = this.#parts;
-    const isPrepare = request.kind === 'prepare';
-    const ids = isPrepare ? request.ids.filter((id) => !filter.isAbsent(id)) : NO_IDS;
-    const { keys, range } = request;
-    if (lane.isLoaded && keys.length + ids.length === 0 && range === undefined) return undefined;
-    return this.#readAll(lane, {
-      keys,
-      ids,
-      range,
-      wantsValues: isPrepare || request.wantsValues,
-    });
-  }
-
-  async #readAll(
-    lane: Lane,
-    {
-      keys,
-      ids,
-      range,
-      wantsValues,
-    }: Omit<RequestOf<'inspect'>, 'kind'> & Pick<RequestOf<'prepare'>, 'ids'>,
-  ): Promise<StepReads> {
-    const { address } = lane;
-    const reads: Promise<unknown>[] = lane.isLoaded ? [] : [this.load(lane)];
-    const copies: PartitionState['copies'][number][] = [];
-    const receipts: Receipt[] = [];
-    if (keys.length > 0)
-      reads.push(this.#readCopies(address, keys, wantsValues).then((read) => copies.push(...read)));
-    for (const id of ids) reads.push(this.#findReceipt(address, id, receipts));
-    let page: PartitionPage | undefined;
-    if (range !== undefined)
-      reads.push(this.#parts.readRange(address, range).then((read) => (page = read)));
-    // Wait even after a failure: a load that outlived its turn could overwrite a newer head.
-    for (const read of await Promise.allSettled(reads))
-      if (read.status === 'rejected') throw read.reason;
-    return { copies, receipts, page };
-  }
-
   #reportState(
     lane: Lane,
     request: RequestOf<'inspect' | 'prepare'>,
-    { copies, receipts, page }: StepReads,
+    read: StepReads,
   ): SerialReplyBody {
-    const { state, gate } = this.#parts;
-    const { address } = lane;
     const isPrepare = request.kind === 'prepare';
     // A full disk refuses a write at its prepare. Otherwise one replica with room could accept the
     // write, and the full ones would have to finish it.
     if (isPrepare && request.ids.length > 0)
       this.#requireSpace(request.onlyDeletes === true ? 'delete' : 'write', 0);
     this.#refuseDamaged(lane, request);
-    const { head, open } = lane;
-    const reply: PartitionState = {
-      kind: 'state',
-      head,
-      open,
-      watermarkMs: state.watermarkOf(address),
-      copies,
-      receipts,
-      page,
-    };
-    checkSize(replyBodyBytes(reply) - proposalBytes(open?.proposal));
+    const reply = this.#stateOf(lane, read, isPrepare ? request.ids : []);
+    checkSize(replyBodyBytes(reply) - proposalBytes(reply.open?.proposal));
     if (!isPrepare) return reply;
-    gate.admit(request.ballot);
+    this.#parts.gate.admit(request.ballot);
     const rejection = this.#rejectionOf(lane, request.ballot);
     if (rejection !== undefined) return rejection;
-    this.#assertMayVote(lane, request.ballot);
-    lane.promised = request.ballot;
-    if (request.onlyDeletes === true) lane.freeing = request.ballot;
+    this.#promise(lane, request.ballot, request.onlyDeletes);
     return reply;
   }
 
-  /** Reads a few keys at a time, so that a small request cannot load far more than a reply holds. */
-  async #readCopies(
-    address: PartitionAddress,
-    keys: readonly Uint8Array[],
-    wantsValues: boolean,
-  ): Promise<PartitionState['copies']> {
-    const copies: PartitionState['copies'][number][] = [];
-    let bytes = 0;
-    while (copies.length < keys.length) {
-      const some = keys.slice(copies.length, copies.length + SERIAL_LIMITS.readKeys);
-      for (const copy of await Promise.all(
-        some.map((key) => this.#parts.state.copyOf(address, key, wantsValues)),
-      )) {
-        copies.push(copy);
-        if (copy instanceof Uint8Array) bytes += copy.length;
-      }
-      checkSize(bytes);
-    }
-    return copies;
+  #stateOf(lane: Lane, read: StepReads, ids: readonly Uint8Array[]): PartitionState {
+    return {
+      kind: 'state',
+      head: lane.head,
+      open: lane.open,
+      watermarkMs: this.#parts.state.watermarkOf(lane.address),
+      copies: read.copies,
+      receipts: receiptsFor(ids, read.receipts, lane.kept),
+      page: read.page,
+    };
   }
 
-  async #findReceipt(address: PartitionAddress, id: Uint8Array, found: Receipt[]): Promise<void> {
-    const key = stateKey(STATE_KIND.receipt, address, id);
-    const value = await this.#parts.state.get(key);
-    if (value === undefined) return;
-    const receipt = value === 'unreadable' ? undefined : decodeReceipt(key, value);
-    if (receipt === undefined || isDamaged(receipt))
-      throw new KvError('KV_CORRUPT', 'the stored result of this id is unreadable');
-    found.push(receipt);
+  #promise(lane: Lane, ballot: Version, onlyDeletes: boolean | undefined): void {
+    this.#assertMayVote(lane, ballot);
+    lane.promised = ballot;
+    if (onlyDeletes === true) lane.freeing = ballot;
+  }
+
+  /** Promises the ballot, and votes if the replica confirms the basis. */
+  #takeOffer(lane: Lane, offer: RequestOf<'offer'>, read: StepReads): SerialReplyBody | Change {
+    const { ballot, basis } = offer;
+    // The network may repeat an offer, and its coordinator relies on the first reply.
+    if (isSame(ballot, lane.promised)) return DIFFERS;
+    this.#promise(lane, ballot, basis.onlyDeletes);
+    const state = this.#stateOf(lane, read, basis.ids);
+    return confirms(state, basis, this.#parts.hlc.read().ms) ? this.#vote(lane, offer) : DIFFERS;
   }
 
   /**
@@ -353,38 +300,50 @@ export class Acceptor {
     assert(this.#parts.hlc.isReserved(ballot), 'a restart cannot forget a promise');
   }
 
-  #accept(lane: Lane, open: RequestOf<'accept'>): SerialReplyBody | Change {
-    const { store, lanes, gate, clock } = this.#parts;
-    const { address } = lane;
-    const { ballot, proposal } = open;
-    this.#refuseDamaged(lane, open);
-    gate.admit(ballot);
-    const rejection = this.#rejectionOf(lane, ballot);
-    if (rejection !== undefined) return rejection;
-    if (isSame(ballot, lane.open?.ballot) || isSame(ballot, lane.head?.ballot))
-      return { kind: 'accepted', sequence: store.sequence() };
-    this.#refuseWhenFull(lane, open);
+  /** Returns the reply to a request for a vote, if the replica must not vote, or already has. */
+  #refusalOf(
+    lane: Lane,
+    request: RequestOf<'accept' | 'offer' | 'decide'>,
+  ): SerialReplyBody | undefined {
+    const { ballot } = request;
+    this.#refuseDamaged(lane, request);
+    this.#parts.gate.admit(ballot);
+    const hasVoted = isSame(ballot, lane.open?.ballot) || isSame(ballot, lane.head?.ballot);
+    return this.#rejectionOf(lane, ballot) ?? (hasVoted ? this.#accepted() : undefined);
+  }
+
+  #accepted(): SerialReplyBody {
+    return { kind: 'accepted', sequence: this.#parts.store.sequence() };
+  }
+
+  #vote(lane: Lane, request: RequestOf<'accept' | 'offer' | 'decide'>): SerialReplyBody | Change {
+    const { lanes, clock } = this.#parts;
+    const { ballot, proposal } = request;
+    this.#refuseWhenFull(lane, request);
     const before = predecessorOf(lane, proposal);
     if (before === 'lacks') return LACKS;
-    const openRecords = verifyRecords(address, proposal.records);
-    let { head } = lane;
-    let operations: BatchOperation[] = [];
-    if (before !== undefined) {
-      head = { ballot: higherOf(before.version, head?.ballot), version: before.version };
-      operations = commitOperations(this.#parts.filter, address, headOf(head, before));
-    }
-    const next = { head, open: { ballot, proposal } };
+    const isDecided = request.kind === 'decide';
+    const reached = before && {
+      ballot: higherOf(before.version, lane.head?.ballot),
+      version: before.version,
+    };
+    const own = { ballot, version: proposal.version };
+    const next = isDecided
+      ? { head: own, open: undefined }
+      : { head: reached ?? lane.head, open: { ballot, proposal } };
     this.#assertMayVote(lane, ballot);
     assertAcceptorAdvances(lane, next);
-    const key = stateKey(STATE_KIND.open, address);
-    operations.push({ type: 'put', key, value: encodeOpen(key, open) });
+    const write = new LaneWrite(this.#parts, lane);
+    if (before && reached) write.commit(reached, before, { isFollowed: true });
+    if (isDecided) write.commit(own, proposal, {});
+    if (next.open !== undefined || lane.open !== undefined) write.setOpen(next.open);
     return {
       kind: 'change',
-      write: { operations, priority: 'live', records: before && recordsOf(lane, before) },
+      write,
       applied: () => {
         lanes.update(lane, next, clock.monotonicMs());
-        if (lane.open?.proposal === proposal) lane.openRecords = openRecords;
-        return { kind: 'accepted', sequence: store.sequence() };
+        write.applied();
+        return this.#accepted();
       },
     };
   }
@@ -421,39 +380,36 @@ export class Acceptor {
       if (!isAbove(version, lane.damagedBelow) && commit.isUnanimous !== true) return LACKS;
       if (proposal !== lane.open?.proposal && !commit.isNeeded && proposal.records.length > 0)
         this.#requireSpace(useOf(proposal), proposalBytes(proposal));
-      return this.#learn(lane, headOf(commit, proposal), recordsOf(lane, proposal));
+      return this.#learn(lane, commit, (write, vote) => write.commit(vote, proposal, {}));
     }
     // A replica that accepted the proposal has normally committed it with its successor.
     return commit.proposal === undefined || isSame(lane.head?.version, version) ? DONE : LACKS;
   }
 
+  /** `commit` adds the decision to the write, under the vote that becomes the head. */
   #learn(
     lane: Lane,
-    { ballot, version, receipts, written }: Head,
-    records: readonly DecidedRecord[],
+    { ballot, version }: Vote,
+    commit: (write: LaneWrite, head: Vote) => void,
   ): SerialReplyBody | Change {
     const { lanes, hlc, clock } = this.#parts;
-    const { address, damagedBelow } = lane;
+    const { damagedBelow } = lane;
     const next = afterCommit(lane, { ballot, version });
     // Only a decision that started after the damage makes the unreadable votes obsolete.
     const isHealed = damagedBelow !== undefined && isAbove(version, damagedBelow);
     if (next === undefined) return DONE;
     assertAcceptorAdvances(lane, next);
-    const operations = commitOperations(this.#parts.filter, address, {
-      ballot: next.head.ballot,
-      version,
-      receipts,
-      written,
-    });
-    if (next.open === undefined && (lane.open !== undefined || isHealed))
-      operations.push({ type: 'del', key: stateKey(STATE_KIND.open, address) });
+    const write = new LaneWrite(this.#parts, lane);
+    commit(write, next.head);
+    if (next.open === undefined && (lane.open !== undefined || isHealed)) write.setOpen(undefined);
     return {
       kind: 'change',
-      write: { operations, priority: 'live', records },
+      write,
       applied: () => {
         hlc.observe(ballot);
         if (isHealed) lane.damagedBelow = undefined;
         lanes.update(lane, next, clock.monotonicMs());
+        write.applied();
         return DONE;
       },
     };
@@ -472,6 +428,14 @@ export class Acceptor {
     const proposal = { version, after: undefined, receipts: head.receipts, records };
     checkSize(proposalBytes(proposal));
     return { kind: 'decision', proposal };
+  }
+
+  /** The head may have kept receipts, of ids that were at most `keptLeadMs` ahead of its ballot. */
+  #noteLostHead(lane: Lane): void {
+    const { hlc, settings } = this.#parts;
+    this.#noteDamage(lane);
+    const untilMs = hlc.read().ms + SERIAL_LIMITS.keptLeadMs + SERIAL_LIMITS.retryMs;
+    if (isAvailable(settings(), 'oneRound')) lane.kept = [damagedReceipt(LOST_IDS, untilMs)];
   }
 
   #noteDamage(lane: Lane): void {
@@ -493,48 +457,4 @@ export class Acceptor {
 
 function useOf({ records }: Proposal): SpaceUse {
   return records.every(({ value }) => isTombstoneRecord(value)) ? 'delete' : 'write';
-}
-
-function headOf({ ballot, version }: Vote, { receipts, records }: Proposal): Head {
-  return {
-    ballot,
-    version,
-    receipts,
-    written: records.map(({ key, value }) => ({ key, version: versionOfRecord(value) })),
-  };
-}
-
-function recordsOf(lane: Lane, proposal: Proposal): readonly DecidedRecord[] {
-  const known = proposal === lane.open?.proposal ? lane.openRecords : undefined;
-  return known ?? verifyRecords(lane.address, proposal.records);
-}
-
-function commitOperations(
-  filter: ReceiptFilter,
-  address: PartitionAddress,
-  head: Head,
-): BatchOperation[] {
-  const headKey = stateKey(STATE_KIND.head, address);
-  const operations: BatchOperation[] = [
-    { type: 'put', key: headKey, value: encodeHead(headKey, head) },
-  ];
-  for (const receipt of head.receipts) {
-    const key = stateKey(STATE_KIND.receipt, address, receipt.id);
-    operations.push({
-      type: 'put',
-      key,
-      value: encodeReceipt(key, receipt),
-      isNew: filter.isAbsent(receipt.id),
-    });
-    filter.noteWritten(receipt.id);
-  }
-  return operations;
-}
-
-function checkSize(bytes: number): void {
-  if (bytes > SERIAL_LIMITS.readBytes)
-    throw new KvError(
-      'KV_VALUE_TOO_LARGE',
-      `a transaction can read at most ${formatSize(SERIAL_LIMITS.readBytes)}, but its keys hold at least ${formatSize(bytes)}; use fewer conditions`,
-    );
 }

@@ -2,7 +2,7 @@ import type { Clock, Timer } from '../../env/clock.js';
 import { ByteBudget } from '../admission/byte-budget.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
 
-/** Holds commits until the next accept of any partition, so that they share its frame and its sync. */
+/** Holds commits until the next vote in any partition, so that they share its frame or its sync. */
 export class CommitQueue {
   /** Bounds the decisions whose commits are queued or unconfirmed. */
   readonly budget = new ByteBudget(SERIAL_LIMITS.commitBytes);

@@ -5,13 +5,23 @@ import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { ballotAt, isAbove, isSame } from '../../core/serial/paxos-rules.js';
 import type { KeyValue, RangeRequest, SerialReplyBody } from '../../core/serial/serial-messages.js';
-import { decodeHead, decodeReceipt } from '../../core/serial/state-format.js';
+import {
+  decodeHead,
+  decodeReceipt,
+  decodeStateKey,
+  encodeReceipt,
+  STATE_KIND,
+  stateKey,
+  type Head,
+} from '../../core/serial/state-format.js';
 import { LEAD_RATE } from '../../core/version/version-time.js';
 import type { Version } from '../../core/version/version.js';
+import { assert } from '../../stdx/assert.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { compareBytes } from '../../stdx/bytes.js';
 import { observeReply, type OperationContext } from '../routing/operation-context.js';
+import { keptBy, removableBeforeMs, type ReceiptClock } from './receipts.js';
 import { noteOf } from './round.js';
 import type { SerialCoordinator } from './serial-coordinator.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
@@ -19,12 +29,13 @@ import type { HandoverScope, StateHandover } from './state-handover.js';
 
 export interface HandoverParts {
   readonly context: OperationContext;
+  readonly clock: ReceiptClock;
   readonly coordinator: Pick<SerialCoordinator, 'settle' | 'carry'>;
 }
 
 type ListingKind = 'list-heads' | 'list-receipts';
 
-/** The best copy of a state key, and the partners that already have it. */
+/** The best copy of a state key (a head by ballot, a receipt by version), and the partners that already have it. */
 interface HighestCopy {
   readonly entry: KeyValue;
   readonly rank: Version;
@@ -147,7 +158,12 @@ export class Handover implements StateHandover {
       for (const entry of entries) {
         if (until !== undefined && compareBytes(entry.key, until) > 0) break;
         bytes += entry.key.length + entry.value.length;
-        const rank = rankOf(kind, entry);
+        const head = kind === 'list-heads' ? decodeHead(entry.key, entry.value) : undefined;
+        if (head !== undefined) this.#addKept(best, entry.key, head);
+        // A corrupt copy ranks lowest. If there is no other, the receivers reject it.
+        const rank =
+          (kind === 'list-heads' ? head?.ballot : decodeReceipt(entry.key, entry.value)?.version) ??
+          ballotAt(0);
         const name = byteText(entry.key);
         const known = best.get(name);
         if (isAbove(rank, known?.rank))
@@ -171,6 +187,18 @@ export class Handover implements StateHandover {
     return until;
   }
 
+  /** Adds the receipts that only a head stores, because no partner may adopt that head. */
+  #addKept(best: Map<string, HighestCopy>, headKey: Uint8Array, head: Head): void {
+    const address = decodeStateKey(headKey);
+    assert(address !== undefined, 'an intact head has a state key');
+    for (const receipt of keptBy(head)) {
+      if (receipt.untilMs < removableBeforeMs(this.#parts.clock, receipt.id)) continue;
+      const key = stateKey(STATE_KIND.receipt, address, receipt.id);
+      const entry = { key, value: encodeReceipt(key, receipt) };
+      best.set(byteText(key), { entry, rank: receipt.version, holders: new Set() });
+    }
+  }
+
   async #send<K extends SerialReplyBody['kind']>(
     nodeId: NodeId,
     body: RangeRequest,
@@ -192,15 +220,4 @@ export class Handover implements StateHandover {
       `${router.nameOf(nodeId)} could not hand over its Paxos state (${noteOf(reply)})`,
     );
   }
-}
-
-/**
- * Orders the copies of a head by ballot, and those of a receipt by version. A corrupt copy ranks
- * lowest. If there is no other, the receivers reject it.
- */
-function rankOf(kind: ListingKind, { key, value }: KeyValue): Version {
-  return (
-    (kind === 'list-heads' ? decodeHead(key, value)?.ballot : decodeReceipt(key, value)?.version) ??
-    ballotAt(0)
-  );
 }

@@ -4,6 +4,7 @@ import {
   proposalBytes,
   type AcceptorState,
   type OpenProposal,
+  type Receipt,
   type Vote,
 } from '../../core/serial/serial-messages.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
@@ -27,6 +28,8 @@ export class Lane implements AcceptorState {
   head: Vote | undefined = undefined;
   open: OpenProposal | undefined = undefined;
   isLoaded = false;
+  /** The receipts that only the head stores. Undefined if the head must be read for them. */
+  kept: readonly Receipt[] | undefined = undefined;
   /** Set while the stored state is unreadable. The unreadable ballots are below it. */
   damagedBelow: Version | undefined = undefined;
   /** The records of `open`, if they have been verified. */

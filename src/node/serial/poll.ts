@@ -31,6 +31,10 @@ export interface PollTask {
   readonly send: (replica: number, done: OnWriteReply) => void;
   /** Whether a quorum's votes are conclusive. If not, the other voters are asked too. */
   readonly isEnough?: ((poll: Poll) => boolean) | undefined;
+  /** The first voter's reply is enough, unless it is late or fails. */
+  readonly triesAlone?: boolean | undefined;
+  /** A voter that is asked only after another has voted. */
+  readonly last?: number | undefined;
 }
 
 /** Collects the votes of one phase. It asks spare voters when one is slow or does not vote. */
@@ -43,9 +47,11 @@ export class Poll implements TimedOperation, AttemptProgress, Waiter {
   readonly replies: (TimedReply | undefined)[];
   readonly #ballotVoters: BallotVoters;
   readonly #task: PollTask;
+  /** The voters to ask, without `task.last`. */
+  readonly #order: readonly number[];
   readonly #timer = new OperationTimer(this);
   #sent = 0;
-  #replied = 0;
+  #pending = 0;
   /** A voter is late, and the poll has stopped relying on it. */
   #isOverdue = false;
   /** The late voters that a hedge replaced. */
@@ -56,6 +62,8 @@ export class Poll implements TimedOperation, AttemptProgress, Waiter {
   constructor(voters: BallotVoters, task: PollTask) {
     this.#ballotVoters = voters;
     this.#task = task;
+    this.#order =
+      task.last === undefined ? voters.order : voters.order.filter((one) => one !== task.last);
     this.requestKind = task.wanted === 'state' ? 'read' : 'write';
     this.plan = voters.voters.plan;
     this.alive = voters.alive;
@@ -69,17 +77,18 @@ export class Poll implements TimedOperation, AttemptProgress, Waiter {
 
   /** Resolves by the deadline, with whether a quorum voted. */
   run(): Promise<boolean> {
-    const { voters, order } = this.#ballotVoters;
     return new Promise((resolve) => {
       this.#end = resolve;
       const wasSent = (replica: number): boolean => this.sentAtMs[replica] !== undefined;
-      while (
-        this.#sent < order.length &&
-        (this.#task.wanted === 'accepted' || !voters.isQuorum(wasSent))
-      )
+      while (this.hasSpare() && (this.#task.wanted === 'accepted' || !this.#isQuorum(wasSent)))
         this.#sendNext();
       this.#setLateTimer();
     });
+  }
+
+  /** Whether the poll has asked only its first voter, and relies on that. */
+  get isAlone(): boolean {
+    return this.#task.triesAlone === true && this.#sent <= 1;
   }
 
   replyOf(replica: number): SerialReplyBody | undefined {
@@ -100,7 +109,7 @@ export class Poll implements TimedOperation, AttemptProgress, Waiter {
   }
 
   hasSpare(): boolean {
-    return this.#sent < this.#ballotVoters.order.length;
+    return this.#sent < this.#order.length;
   }
 
   onTimer(): void {
@@ -129,26 +138,31 @@ export class Poll implements TimedOperation, AttemptProgress, Waiter {
   }
 
   #sendNext(): void {
-    const {
-      context: { clock },
-      order,
-    } = this.#ballotVoters;
-    const replica = order[this.#sent++]!;
+    this.#sendTo(this.#order[this.#sent++]!);
+  }
+
+  #sendTo(replica: number): void {
+    const { clock } = this.#ballotVoters.context;
+    const { last } = this.#task;
     this.sentAtMs[replica] = clock.monotonicMs();
+    this.#pending += 1;
     this.#task.send(replica, (reply, path) => {
       const atMs = clock.monotonicMs();
       this.replies[replica] = { reply, atMs, mayHaveApplied: path?.mayHaveApplied };
-      this.#replied += 1;
-      const isRejection = this.replyOf(replica)?.kind === 'rejected';
+      this.#pending -= 1;
+      const kind = this.replyOf(replica)?.kind;
+      const isRejection = kind === 'rejected' || kind === 'differs';
       this.#isRejected ||= isRejection;
+      const isLastDue = last !== undefined && this.sentAtMs[last] === undefined;
+      if (isLastDue && this.#end !== undefined && this.hasVoted(replica)) this.#sendTo(last);
       if (reply.kind === 'fenced') this.#finish();
       else if (this.#end !== undefined) this.#evaluate(!this.hasVoted(replica));
-      if (isRejection) this.#setLateTimer();
+      if (this.#isRejected) this.#setLateTimer();
     });
   }
 
   #evaluate(needsSpares: boolean): void {
-    const { voters, order } = this.#ballotVoters;
+    const { voters } = this.#ballotVoters;
     const hasQuorum = this.#hasQuorum();
     const mayVote = (replica: number): boolean =>
       this.hasVoted(replica) ||
@@ -157,12 +171,16 @@ export class Poll implements TimedOperation, AttemptProgress, Waiter {
     const isOver = hasQuorum
       ? this.#isOverdue || this.#task.isEnough?.(this) !== false
       : this.#isRejected && (this.#isOverdue || !voters.isQuorum(mayVote));
-    if (isOver || this.#replied === order.length) this.#finish();
-    else if (needsSpares || hasQuorum) while (this.#sent < order.length) this.#sendNext();
+    if (isOver || (this.#pending === 0 && !this.hasSpare())) this.#finish();
+    else if (needsSpares || hasQuorum) while (this.hasSpare()) this.#sendNext();
   }
 
   #hasQuorum(): boolean {
-    return this.#ballotVoters.voters.isQuorum((replica) => this.hasVoted(replica));
+    return this.#isQuorum((replica) => this.hasVoted(replica));
+  }
+
+  #isQuorum(passes: (replica: number) => boolean): boolean {
+    return this.isAlone ? passes(this.#order[0]!) : this.#ballotVoters.voters.isQuorum(passes);
   }
 
   #finish(): void {

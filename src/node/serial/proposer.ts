@@ -1,7 +1,7 @@
 import { expected, type KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { higherOf, isAbove, isSame, proposalToFinish } from '../../core/serial/paxos-rules.js';
-import type { PartitionRange } from '../../core/serial/serial-messages.js';
+import type { OfferBasis, PartitionRange } from '../../core/serial/serial-messages.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
 import { transactionBytes } from '../../core/transaction.js';
 import { withOrigin } from '../../core/version/origin.js';
@@ -56,6 +56,8 @@ interface QueuedCommand {
    * of the commands.
    */
   runsAlone: boolean;
+  /** An offer did not complete this command, so it runs in two rounds. */
+  needsQuorum: boolean;
   /** A full disk has refused this write. It runs once more, as a delete, in case it only shrinks values. */
   fullDisk?: KvError;
   /**
@@ -72,6 +74,13 @@ interface QueuedCommand {
   failures: number;
 }
 
+/** The commands of one ballot, with a version for each. */
+interface Ballot {
+  readonly batch: readonly QueuedCommand[];
+  readonly versions: readonly Version[];
+  readonly prepare: Pick<OfferBasis, 'keys' | 'ids' | 'onlyDeletes'> & { readonly ballot: Version };
+}
+
 /** A read that meets a write in flight inspects once more before it competes with a ballot. */
 const INSPECTIONS = 2;
 /**
@@ -79,6 +88,7 @@ const INSPECTIONS = 2;
  * pause, finish an open proposal and decide its own.
  */
 const WATCHES = 6;
+const MAX_TIME_MS = 2 ** 48 - 1;
 const NO_VERSIONS: readonly Version[] = [];
 
 /**
@@ -113,6 +123,7 @@ export class Proposer {
       proposed: NO_VERSIONS,
       // A ballot reads one range.
       runsAlone: submission.command.kind === 'scan',
+      needsQuorum: false,
       promised: undefined,
       watches: 0,
       inspections: 0,
@@ -236,8 +247,10 @@ export class Proposer {
     const onlyDeletes = ids.length > 0 && !batch.some(addsValue);
     const keys = keysOf(batch);
     const range = rangeOf(batch);
-    const basis = await round.prepare({ kind: 'prepare', ballot, keys, ids, onlyDeletes, range });
+    const prepare = { kind: 'prepare', ballot, keys, ids, onlyDeletes, range } as const;
+    const basis = await round.prepare(prepare, ids.length > 0 && batch.every(mayBeOffered));
     if (basis === undefined) return false;
+    if (round.isAlone) for (const waiting of batch) waiting.needsQuorum = true;
     const { isDecided, proposal, watermarkMs } = basis.quorumState;
     if (fallbackOf(batch[0]!) === 'carry') {
       const isCarried = await round.carry(ballot, basis.quorumState);
@@ -249,7 +262,7 @@ export class Proposer {
         waiting.promised ??= ballot;
     this.#completeSettles(round, basis, batch);
     if (isDecided || proposal === undefined)
-      return await this.#decide(round, basis, { batch, versions });
+      return await this.#decide(round, basis, { batch, versions, prepare });
     const isFinished = await round.decide(ballot, proposalToFinish(proposal, watermarkMs));
     if (isFinished) this.#parts.counters.finished.inc();
     return isFinished;
@@ -280,10 +293,7 @@ export class Proposer {
   async #decide(
     round: Round,
     basis: DraftBasis,
-    {
-      batch,
-      versions,
-    }: { readonly batch: readonly QueuedCommand[]; readonly versions: readonly Version[] },
+    { batch, versions, prepare }: Ballot,
   ): Promise<boolean> {
     const draft = new Draft(basis);
     // A version with an origin has a low writer id, so it needs a later timestamp than any record.
@@ -292,6 +302,7 @@ export class Proposer {
       this.#parts.context.hlc.observe(draft.newest);
       return true;
     }
+    const seen = basis.keys.map((key) => draft.recordOf(key)?.version);
     round.repair(basis, draft);
     draft.expire(versions[0]!);
     // After a pause of the process, the replies to the prepare are handled before the timers fire.
@@ -313,16 +324,23 @@ export class Proposer {
       this.#fail(shrinking, shrinking.fullDisk);
       return true;
     }
+    // Without a proposal, no peer confirms what this node has read alone.
+    if (round.isAlone && !draft.needsDecision) return true;
     if (draft.needsDecision) {
-      const ballot = versions[batch.length - 1]!;
+      const { ballot, keys, ids, onlyDeletes } = prepare;
       const fresh = live.filter((one) => !one.mayApply && one.submission.command.kind === 'write');
       for (const waiting of fresh) waiting.mayApply = true;
-      const isDecided = await round.decide(ballot, {
+      const { after } = basis.quorumState;
+      const proposal = {
         version: ballot,
-        after: basis.quorumState.after,
+        after,
         receipts: draft.receipts,
         records: draft.records(),
-      });
+      };
+      const idsUntilMs = idsUntilOf(live);
+      const isDecided = await (round.isAlone
+        ? round.offer(proposal, { keys, versions: seen, ids, idsUntilMs, onlyDeletes })
+        : round.decide(ballot, proposal));
       if (isDecided || isRefusedByAll(round.poll))
         for (const waiting of fresh) waiting.mayApply = false;
       if (!isDecided) {
@@ -361,7 +379,7 @@ export class Proposer {
       const sentMs = poll.sentAtMs[replica] ?? startMs;
       roundTripMs = Math.max(roundTripMs, nowMs - sentMs, sentMs - startMs);
     }
-    if (nowMs >= deadlineMs) return;
+    if (nowMs >= deadlineMs || (round.isAlone && competing === undefined)) return;
     if (competing === undefined) throw failureOf(round);
     counters.contended.inc();
     this.#parts.meter.add('contended');
@@ -472,6 +490,23 @@ export class Proposer {
 
 function fallbackOf({ submission: { command } }: QueuedCommand): Fallback | undefined {
   return command.kind === 'settle' ? command.fallback : undefined;
+}
+
+function mayBeOffered({ submission: { command }, needsQuorum, fullDisk }: QueuedCommand): boolean {
+  return (
+    !needsQuorum && fullDisk === undefined && command.kind !== 'settle' && command.kind !== 'scan'
+  );
+}
+
+/** Returns when the first of a batch's writes becomes too old to run. */
+function idsUntilOf(batch: readonly QueuedCommand[]): number {
+  let firstMs = MAX_TIME_MS;
+  for (const {
+    submission: { command },
+  } of batch)
+    if (command.kind === 'write')
+      firstMs = Math.min(firstMs, command.call.ms + SERIAL_LIMITS.retryMs);
+  return firstMs;
 }
 
 function hasUserId({ submission: { command } }: QueuedCommand): boolean {

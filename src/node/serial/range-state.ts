@@ -112,7 +112,7 @@ export class RangeState {
     const address = decodeHead(key, value) === undefined ? decodeStateKey(key) : undefined;
     if (address === undefined || !isOwned(address)) return;
     const lane = lanes.of(address);
-    await lane.inTurn(() => acceptor.load(lane));
+    await lane.inTurn(async () => await acceptor.load(lane));
     throw new KvError('KV_CORRUPT', 'the Paxos state of a partition is unreadable');
   }
 

@@ -13,7 +13,7 @@ import type { HlcService } from '../../core/version/hlc.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { nameOf } from './lanes.js';
 import { putReceipt, type RangeStateParts } from './range-state.js';
-import { damagedReceipt, isUserId } from './receipts.js';
+import { damagedReceipt, isUserId, removableBeforeMs } from './receipts.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
 
 export interface ReceiptSweepParts extends RangeStateParts {
@@ -71,7 +71,7 @@ export class ReceiptSweep {
       const receipt = decodeReceipt(key, value);
       if (!isOwned(address)) work.push(disown(address, key));
       else if (receipt === undefined) damaged.push({ address, key });
-      else if (receipt.untilMs >= this.#expiredBeforeMs(address.id)) continue;
+      else if (receipt.untilMs >= removableBeforeMs(this.#parts, address.id)) continue;
       else if (!isUserId(address.id)) generated.push(key);
       else {
         const group = byPartition.get(nameOf(address)) ?? { address, keys: [] };
@@ -93,19 +93,6 @@ export class ReceiptSweep {
     ]);
   }
 
-  #expiredBeforeMs(id: Uint8Array): number {
-    return this.#timeOf(id) - 2 * this.#parts.settings().clockSkewMaxMs;
-  }
-
-  /**
-   * A user's id expires by the wall clock, and a generated one by the hybrid clock. Replies carry the
-   * latter, so a coordinator that misses a receipt also knows that it expired.
-   */
-  #timeOf(id: Uint8Array): number {
-    const { hlc } = this.#parts;
-    return Math.min(hlc.read().ms, isUserId(id) ? hlc.ownMs() : Infinity);
-  }
-
   /**
    * Removes expired receipts of users' ids. A commit may have reused an id since the page was read,
    * so each is checked again in the partition's turn. A page of them shares one turn.
@@ -115,7 +102,7 @@ export class ReceiptSweep {
     const isExpired = async (key: Uint8Array): Promise<boolean> => {
       const value = await state.get(key);
       const receipt = value instanceof Uint8Array ? decodeReceipt(key, value) : undefined;
-      return receipt !== undefined && receipt.untilMs < this.#expiredBeforeMs(address.id);
+      return receipt !== undefined && receipt.untilMs < removableBeforeMs(this.#parts, address.id);
     };
     while (keys.length > 0) {
       const page = keys.splice(0, SERIAL_LIMITS.pageEntries);
@@ -132,7 +119,7 @@ export class ReceiptSweep {
   }
 
   #markDamaged(address: StateKey, key: Uint8Array): Promise<void> {
-    const untilMs = this.#timeOf(address.id) + SERIAL_LIMITS.userIdMs;
+    const untilMs = this.#parts.hlc.read().ms + SERIAL_LIMITS.userIdMs;
     const value = encodeReceipt(key, damagedReceipt(address.id, untilMs));
     return putReceipt(this.#parts, address, {
       entry: { key, value },

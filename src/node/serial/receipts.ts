@@ -2,9 +2,12 @@ import { isErrorCode, KvError } from '../../core/errors.js';
 import { FieldReader, FieldWriter } from '../../core/fields.js';
 import { ballotAt, isSame } from '../../core/serial/paxos-rules.js';
 import type { Receipt } from '../../core/serial/serial-messages.js';
+import type { Head } from '../../core/serial/state-format.js';
+import type { ClusterSettings } from '../../core/settings.js';
 import type { Condition, Transaction, TransactionWrite } from '../../core/transaction.js';
+import type { HlcService } from '../../core/version/hlc.js';
 import type { Version } from '../../core/version/version.js';
-import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';
+import { readU48be, utf8Decode, utf8Encode } from '../../stdx/bytes.js';
 import { hash64, type Hash64 } from '../../stdx/hash64.js';
 
 const ID = { generated: 0, user: 1 } as const;
@@ -23,6 +26,7 @@ const PART = {
 /** Added to the tag of a part that has an absolute expiry, a tombstone, or `isStrict`. */
 const VARIANT = 0x80;
 const HASH_KEY: Hash64 = { hi: 0, lo: 0 };
+export const NO_RECEIPTS: readonly Receipt[] = [];
 const NO_SUMS = Uint8Array.of(RESULT.applied, 0, 0);
 
 /** Encodes a user's id, or the version of a request's first attempt. */
@@ -38,6 +42,42 @@ export function encodeId(id: string | Version): Uint8Array {
 /** Only a user's id can be used again after it expires. */
 export function isUserId(id: Uint8Array): boolean {
   return id[0] === ID.user;
+}
+
+/** Returns the time of a generated id's first attempt. */
+export function timeOfId(id: Uint8Array): number {
+  return id.length > 6 ? readU48be(id, 1) : 0;
+}
+
+/**
+ * The empty id, which no user can give. Its receipt stands for those that were lost with a corrupt
+ * head: the replica abstains for every generated id that would expire no later.
+ */
+export const LOST_IDS = Uint8Array.of(ID.user);
+
+export function isLostIds(id: Uint8Array): boolean {
+  return id.length === LOST_IDS.length && isUserId(id);
+}
+
+/** Returns the receipts that are stored only in a head. */
+export function keptBy({ keepsReceipts, receipts }: Head): readonly Receipt[] {
+  return keepsReceipts === true ? receipts.filter(({ id }) => !isUserId(id)) : NO_RECEIPTS;
+}
+
+/**
+ * Returns the time before which a receipt must have expired to be removed. A user's id expires by the
+ * wall clock, and a generated one by the hybrid clock. Replies carry the latter, so a coordinator that
+ * misses a receipt also knows that it expired.
+ */
+export function removableBeforeMs({ hlc, settings }: ReceiptClock, id: Uint8Array): number {
+  return (
+    Math.min(hlc.read().ms, isUserId(id) ? hlc.ownMs() : Infinity) - 2 * settings().clockSkewMaxMs
+  );
+}
+
+export interface ReceiptClock {
+  readonly hlc: Pick<HlcService, 'read' | 'ownMs'>;
+  readonly settings: () => ClusterSettings;
 }
 
 /** Hashes a request's content, to tell a retry from another request with the same id. */

@@ -18,6 +18,7 @@ export function isRefusedByAll({ sentAtMs, replies }: Poll): boolean {
     const reply = replied?.reply;
     if (sentAtMs[replica] === undefined) return true;
     if (replied?.mayHaveApplied === true) return false;
+    if (reply?.kind === 'serial') return reply.body.kind === 'differs';
     return (
       reply?.kind === 'failed' && (reply.code === 'KV_DISK_FULL' || reply.code === 'KV_OVERLOADED')
     );

@@ -1,4 +1,5 @@
 import { KvError } from '../../core/errors.js';
+import { isAvailable } from '../../core/features.js';
 import { LIMITS } from '../../core/limits.js';
 import type { DataReply } from '../../core/messages.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
@@ -6,6 +7,7 @@ import { isDeclaredDead } from '../../core/rebalance/forgotten.js';
 import { cutOffsBelow } from '../../core/repair/cut-offs.js';
 import {
   proposalBytes,
+  type OfferBasis,
   type OpenProposal,
   type PartitionRequest,
   type PartitionRange,
@@ -19,9 +21,11 @@ import type { Version } from '../../core/version/version.js';
 import { assert } from '../../stdx/assert.js';
 
 import {
+  presumedStateOf,
   proposalToFinish,
   isAbove,
   isSame,
+  lastVoteOf,
   openWith,
   quorumStateOf,
   type QuorumState,
@@ -33,6 +37,7 @@ import { noteWithPath, observeReply, type OperationContext } from '../routing/op
 import type { TraceRecorder } from '../routing/trace-recorder.js';
 import type { WriteFanout } from '../routing/write-fanout.js';
 import type { ContextParts, HintSink } from '../services.js';
+import type { CommitLists, CommitOutcome } from './commit-lists.js';
 import type { CommitQueue } from './commit-queue.js';
 import type { ContendedPartitions } from './contended-partitions.js';
 import type { Draft, DraftBasis, Fallback } from './draft.js';
@@ -48,6 +53,7 @@ export interface ProposerParts extends ContextParts<'random' | 'meter' | 'peers'
   readonly hints: HintSink;
   readonly counters: SerialMetrics;
   readonly commits: CommitQueue;
+  readonly commitLists: CommitLists;
   readonly contended: ContendedPartitions;
   readonly failedOwners: FailedOwners;
   /** Records the durable sequence of a peer's store. */
@@ -75,6 +81,9 @@ export class Round implements BallotVoters {
   #fanout: WriteFanout;
   #poll: Poll | undefined;
   #states: DraftBasis['states'] = [];
+  #isAlone = false;
+  /** Runs when this node's replica has answered `decide`. */
+  #afterOwnVote: (() => void) | undefined;
   #predecessor: Promise<Proposal | undefined> | undefined;
 
   /** @throws KvError KV_UNAVAILABLE if too few voters are alive, KV_NAMESPACE_UNKNOWN */
@@ -142,17 +151,86 @@ export class Round implements BallotVoters {
     return hasQuorum ? this.#basisOf(keys, range) : undefined;
   }
 
-  /** Collects promises. Returns undefined if no quorum gives one. */
+  /** Whether only this node's replica has promised. Nothing that it showed holds until an offer is decided. */
+  get isAlone(): boolean {
+    return this.#isAlone;
+  }
+
+  /**
+   * Collects promises. Returns undefined if no quorum gives one.
+   * @param mayOffer whether the caller can go on with the promise of this node's replica alone
+   */
   async prepare(
     request: Extract<PartitionRequest, { kind: 'prepare' }>,
+    mayOffer = false,
   ): Promise<DraftBasis | undefined> {
     this.#parts.counters.ballots.inc();
     const hasQuorum = await this.#read(request.keys, {
+      triesAlone: mayOffer && this.suitsOffer(),
       send: (replica, done) => {
         this.#send(replica, request, done);
       },
     });
+    this.#isAlone = hasQuorum && this.poll.isAlone;
     return hasQuorum ? this.#basisOf(request.keys, request.range) : undefined;
+  }
+
+  /**
+   * Whether this node and either peer are a quorum. With only one quick peer an offer would be safe,
+   * but would wait for two syncs in a row.
+   */
+  suitsOffer(): boolean {
+    const { router, metadata, clock } = this.context;
+    const { plan, requirement } = this.voters;
+    const { members, needed } = requirement.groups[0]!;
+    const nowMs = clock.monotonicMs();
+    const isQuick = (replica: number): boolean =>
+      router.monitor.lateForMs(plan.replicas[replica]!.nodeId, 'write', nowMs) === undefined;
+    return (
+      plan.move === undefined &&
+      members.length === 3 &&
+      needed === 2 &&
+      this.order.length === 3 &&
+      plan.replicas[this.order[0]!]!.nodeId === router.ownId &&
+      this.order.every(isQuick) &&
+      isAvailable(metadata.current()?.metadata.settings ?? DEFAULT_SETTINGS, 'oneRound')
+    );
+  }
+
+  /**
+   * Sends the peers a proposal that was drafted alone, and returns whether a quorum voted. This node
+   * votes only after a peer has, because only that completes the prepare.
+   */
+  async offer(
+    proposal: Proposal,
+    read: Omit<OfferBasis, 'vote' | 'isCommitted' | 'watermarkMs'>,
+  ): Promise<boolean> {
+    const { commitLists, counters } = this.#parts;
+    const own = this.order[0]!;
+    const state = this.#states[own]!;
+    const { watermarkMs } = state;
+    const vote = lastVoteOf(state, watermarkMs);
+    const ballot = proposal.version;
+    const basis = { vote, isCommitted: vote === state.head, watermarkMs, ...read };
+    const offer = { kind: 'offer', ballot, proposal, basis } as const;
+    const send: PollTask['send'] = (replica, done) => {
+      if (replica === own)
+        this.#send(own, { kind: 'decide', ballot, proposal }, (reply) => {
+          done(reply);
+          this.#afterOwnVote?.();
+        });
+      else {
+        commitLists.flushTo(this.voters.plan.replicas[replica]!.nodeId);
+        this.#send(replica, offer, done);
+      }
+    };
+    counters.offers.inc();
+    const isDecided = await this.#sendTogether(() =>
+      this.#run({ wanted: 'accepted', send, last: own }),
+    );
+    if (isDecided) this.#commit(offer);
+    else counters.declined.inc();
+    return isDecided;
   }
 
   /** Proposes to all voters and returns whether a quorum accepted. Commits follow in the background. */
@@ -247,7 +325,9 @@ export class Round implements BallotVoters {
 
   #basisOf(keys: readonly Uint8Array[], range: PartitionRange | undefined): DraftBasis {
     const states = statesOf(this.poll);
-    const quorumState = quorumStateOf(states, this.voters.isQuorum);
+    const quorumState = this.#isAlone
+      ? presumedStateOf(states[this.order[0]!]!)
+      : quorumStateOf(states, this.voters.isQuorum);
     const { hlc, expiry, metadata } = this.context;
     const settings = metadata.current()?.metadata.settings ?? DEFAULT_SETTINGS;
     if (quorumState.version !== undefined) hlc.observe(quorumState.version);
@@ -294,7 +374,9 @@ export class Round implements BallotVoters {
 
   /** Queues the commits. A replica that misses its commit gets hints. */
   #commit({ ballot, proposal }: OpenProposal): void {
-    const { commits } = this.#parts;
+    const { commits, commitLists } = this.#parts;
+    const { poll } = this;
+    const { plan } = this.voters;
     const bytes = proposalBytes(proposal);
     const onEnd = this.#hintMissedCommits(proposal);
     const { version } = proposal;
@@ -302,26 +384,38 @@ export class Round implements BallotVoters {
     // get the proposal with it.
     const whole = { kind: 'commit', ballot, version, proposal, isNeeded: false } as const;
     const bare = { kind: 'commit', ballot, version, proposal: undefined, isNeeded: false } as const;
+    const end = (replica: number, isCommitted: boolean): void => {
+      commits.budget.release(bytes);
+      onEnd(replica, isCommitted);
+    };
     const send = (replica: number, commit: PartitionRequest): void => {
       this.#send(replica, commit, (reply) => {
         const kind = kindOf(reply);
-        if (kind === 'lacks' && commit === bare) {
-          send(replica, whole);
-          return;
-        }
-        commits.budget.release(bytes);
-        onEnd(replica, kind === 'done');
+        if (kind === 'lacks' && commit === bare) send(replica, whole);
+        else end(replica, kind === 'done');
       });
     };
-    const admitted: number[] = [];
-    for (const replica of this.alive.keys())
-      if (this.alive[replica] === true && commits.budget.admit(bytes)) admitted.push(replica);
-      else onEnd(replica, false);
-    if (admitted.length === 0) return;
+    const mayHaveIt = (replica: number): boolean =>
+      poll.hasVoted(replica) || poll.isPending(replica);
+    const queued: number[] = [];
+    for (const [replica, { nodeId }] of plan.replicas.entries())
+      if (this.alive[replica] !== true || !commits.budget.admit(bytes)) onEnd(replica, false);
+      else if (!this.#isAlone || !mayHaveIt(replica)) queued.push(replica);
+      else if (replica === this.order[0]) {
+        // This node's vote is its commit.
+        const finish = (): void =>
+          poll.hasVoted(replica) ? end(replica, true) : send(replica, whole);
+        if (poll.isPending(replica)) this.#afterOwnVote = finish;
+        else finish();
+      } else {
+        const done = (outcome: CommitOutcome): void =>
+          outcome === 'missed' ? send(replica, whole) : end(replica, outcome === 'done');
+        commitLists.add(nodeId, plan, { partition: this.key, ballot, version, done });
+      }
+    if (queued.length === 0) return;
     commits.add(() => {
       this.#sendTogether(() => {
-        for (const replica of admitted)
-          send(replica, this.poll.hasVoted(replica) || this.poll.isPending(replica) ? bare : whole);
+        for (const replica of queued) send(replica, mayHaveIt(replica) ? bare : whole);
       });
     });
   }
@@ -421,5 +515,6 @@ export function noteOf(reply: DataReply): string {
   if (reply.kind === 'failed') return `${reply.code}: ${reply.message}`;
   if (reply.kind !== 'serial') return reply.kind;
   if (reply.body.kind === 'rejected') return 'rejected for a higher ballot';
+  if (reply.body.kind === 'differs') return 'has another state';
   return reply.body.kind === 'lacks' ? 'lacks the previous decision' : 'ok';
 }

@@ -165,8 +165,9 @@ export class SerialCoordinator {
       }
       // This node may succeed where that owner failed, for example because of its clock.
       this.#parts.contended.delete(address);
-      if (result.outcome === 'unknown') done(result);
-      else this.#coordinate(address, operation, { done });
+      const mayApply = result.outcome === 'unknown';
+      if (mayApply && deadlineMs - clock.monotonicMs() < LAST_ATTEMPT_MS) done(result);
+      else this.#coordinate(address, operation, { done: afterAttempt(mayApply, done) });
     });
   }
 

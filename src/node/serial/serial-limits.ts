@@ -5,6 +5,8 @@ export const SERIAL_LIMITS = {
   /** How long a retry is recognised by the client library's id, and by a user's. */
   retryMs: 10 * 60_000,
   userIdMs: 24 * 3_600_000,
+  /** A head keeps no receipt of an id that is further ahead of it. That bounds what a corrupt head loses. */
+  keptLeadMs: 1_000,
   /** The largest value, and the most that one ballot reads. A reply with both fits one frame. */
   valueBytes: 4 * MIB,
   readBytes: 9 * MIB,
@@ -27,6 +29,9 @@ export const SERIAL_LIMITS = {
   failureWaitMs: 5,
   /** How long a commit waits to share the sync of an accept. */
   commitDelayMs: 10,
+  /** How long a list of commits waits for the next offer to its replica, and its longest length. */
+  commitListMs: 20,
+  commitListLength: 1_024,
   /** Bytes of decisions whose commits are unconfirmed. Above this, records become hints at once. */
   commitBytes: 32 * MIB,
   /** Partitions cached by a replica, and the requests that may wait for one of them. */

@@ -2,7 +2,10 @@ import type { Counter, Metrics } from '../../env/metrics.js';
 import type { Lanes } from './lanes.js';
 
 export type SerialMetrics = Readonly<
-  Record<'ballots' | 'contended' | 'finished' | 'repeated' | 'forwarded', Counter>
+  Record<
+    'ballots' | 'offers' | 'declined' | 'contended' | 'finished' | 'repeated' | 'forwarded',
+    Counter
+  >
 >;
 
 /** Registers the metrics of serial namespaces. */
@@ -17,6 +20,11 @@ export function serialMetrics(metrics: Metrics, lanes: Lanes): SerialMetrics {
   const counter = (name: string, help: string): Counter => metrics.counter({ name, help });
   return {
     ballots: counter('kv_serial_ballots_total', 'Paxos ballots that this node started.'),
+    offers: counter('kv_serial_offers_total', 'Ballots that this node ran in one round.'),
+    declined: counter(
+      'kv_serial_offers_declined_total',
+      'Ballots of one round that found no quorum, and were repeated in two rounds.',
+    ),
     contended: counter('kv_serial_contended_total', 'Ballots that lost to a higher ballot.'),
     finished: counter(
       'kv_serial_finished_total',

@@ -3,6 +3,7 @@ import type { DataReply } from '../../core/messages.js';
 import type { ClientRequest, ClientResult } from '../../core/operations.js';
 import { tokenOf } from '../../core/ring/token.js';
 import type {
+  BareCommit,
   PartitionRequest,
   SerialReplyBody,
   SerialRequest,
@@ -12,6 +13,7 @@ import type { HlcService } from '../../core/version/hlc.js';
 import { unrecoveredText } from '../../wording/recovery-text.js';
 import type { ContextParts } from '../services.js';
 import type { Acceptor, OnReply } from './acceptor.js';
+import type { CommitQueue } from './commit-queue.js';
 import type { Lane, Lanes } from './lanes.js';
 import type { RangeState } from './range-state.js';
 
@@ -23,6 +25,8 @@ export interface SerialReplicaParts extends ContextParts<'clock' | 'metadata'> {
   readonly lanes: Lanes;
   readonly acceptor: Acceptor;
   readonly ranges: RangeState;
+  /** Holds commits outside their lanes, until a vote needs a sync anyway. */
+  readonly parked: CommitQueue;
   readonly execute: (
     request: ClientRequest,
     remainingMs: number,
@@ -72,8 +76,8 @@ export class SerialReplica {
    */
   fenceOf({ epoch, body: { kind } }: SerialRequest): DataReply | undefined {
     const now = this.#parts.metadata.current()?.metadata;
-    if (now === undefined || epoch >= now.placementEpoch || kind === 'commit' || kind === 'forward')
-      return undefined;
+    if (now === undefined || epoch >= now.placementEpoch) return undefined;
+    if (kind === 'commit' || kind === 'commits' || kind === 'forward') return undefined;
     return { kind: 'fenced', epoch: now.epoch };
   }
 
@@ -104,12 +108,45 @@ export class SerialReplica {
           done(expected(error));
         });
         return;
+      case 'commits':
+        this.#parts.parked.add(() => {
+          this.#commitEach({ request, deadlineMs, done }, body.commits);
+        });
+        return;
       case 'inspect':
       case 'prepare':
       case 'accept':
+      case 'offer':
+      case 'decide':
       case 'commit':
       case 'fetch':
         this.#enter({ request, body, deadlineMs, done });
+    }
+  }
+
+  #commitEach(
+    { request, deadlineMs, done }: Omit<Step, 'body'>,
+    commits: readonly BareCommit[],
+  ): void {
+    const { epoch, namespace } = request;
+    const missed: number[] = [];
+    let left = commits.length;
+    if (left === 0) done({ kind: 'committed', missed });
+    for (const [at, { partition: key, ballot, version }] of commits.entries()) {
+      const body = {
+        kind: 'commit',
+        ballot,
+        version,
+        proposal: undefined,
+        isNeeded: false,
+      } as const;
+      const count: OnReply = (reply) => {
+        if (reply instanceof KvError || reply.kind !== 'done') missed.push(at);
+        left -= 1;
+        if (left === 0) done({ kind: 'committed', missed });
+      };
+      const one = { kind: 'serial', epoch, namespace, key, body } as const;
+      this.#enter({ request: one, body, deadlineMs, done: count });
     }
   }
 

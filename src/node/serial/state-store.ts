@@ -2,11 +2,11 @@ import { KvError } from '../../core/errors.js';
 import { slotOf } from '../../core/ring/token.js';
 import type { KeyValue, PartitionState } from '../../core/serial/serial-messages.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
-import { STORE_LIMITS } from '../../core/store-limits.js';
 import { encodeDataKey, isStorableKey, type DataKey } from '../../core/version/data-key.js';
 import { decodeRecord } from '../../core/version/record-codec.js';
 import type { RecordHead, StoredRecord } from '../../core/version/record.js';
 import type { KeyRange } from '../../env/storage.js';
+import type { Eventually } from '../../stdx/eventually.js';
 import { transientBytes } from '../../stdx/transient-bytes.js';
 import {
   garbled,
@@ -20,19 +20,10 @@ import {
 } from '../../store/api/access.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
 
-interface PendingRead {
-  readonly key: Uint8Array;
-  readonly resolve: (value: Raw<Uint8Array>) => void;
-  readonly reject: (error: unknown) => void;
-}
-
 /** Reads and writes Paxos state and the records that it decides. Methods throw KvError. */
 export class StateStore {
   readonly #store: Store;
   readonly #heal: (copy: DataKey) => void;
-  /** The reads that wait for the next storage call. Admission control bounds their number. */
-  readonly #reads: PendingRead[] = [];
-  #isReading = false;
 
   constructor(store: Store, heal: (copy: DataKey) => void) {
     this.#store = store;
@@ -43,14 +34,9 @@ export class StateStore {
     return this.#store.watermarks.ofSlot(namespace, slotOf(token));
   }
 
-  /** Reads a state key. Concurrent reads share one storage call. */
-  get(key: Uint8Array): Promise<Raw<Uint8Array>> {
-    return new Promise((resolve, reject) => {
-      this.#reads.push({ key, resolve, reject });
-      if (this.#isReading) return;
-      this.#isReading = true;
-      queueMicrotask(() => void this.#readQueued());
-    });
+  /** Reads a state key. It rejects, and does not throw. */
+  get(key: Uint8Array): Eventually<Raw<Uint8Array>> {
+    return this.#store.readSystemKey(key);
   }
 
   /** Reads a record, or only its version. Starts healing a corrupt one. */
@@ -126,19 +112,6 @@ export class StateStore {
         return { entries, until: entry.key, sizeBytes };
     }
     return { entries, until: undefined, sizeBytes };
-  }
-
-  async #readQueued(): Promise<void> {
-    while (this.#reads.length > 0) {
-      const reads = this.#reads.splice(0, STORE_LIMITS.readBatchKeys);
-      try {
-        const values = await this.#store.readSystem(reads.map(({ key }) => key));
-        for (const [at, { resolve }] of reads.entries()) resolve(values[at]);
-      } catch (error) {
-        for (const { reject } of reads) reject(error);
-      }
-    }
-    this.#isReading = false;
   }
 }
 

@@ -7,6 +7,7 @@ import type { Coordinator } from '../coordinator/coordinator.js';
 import type { PeerMemory } from '../identity/peer-memory.js';
 import { Acceptor } from '../serial/acceptor.js';
 import { BallotGate } from '../serial/ballot-gate.js';
+import { CommitLists } from '../serial/commit-lists.js';
 import { CommitQueue } from '../serial/commit-queue.js';
 import { ContendedPartitions } from '../serial/contended-partitions.js';
 import { FailedOwners } from '../serial/failed-owners.js';
@@ -57,7 +58,9 @@ export function wireSerial(
   const { hints, heal, recovery } = parts;
   const { context } = parts.coordinator;
   const commits = new CommitQueue(node.clock);
-  const paxos = wirePaxosState(node, opened, heal);
+  const commitLists = new CommitLists(context);
+  const parked = new CommitQueue(node.clock);
+  const paxos = wirePaxosState(node, opened, { heal, parked });
   const { state, lanes, gate, filter, acceptor, isOwned } = paxos;
   const ranges = new RangeState({ ...node, ...paxos });
   const execute = parts.coordinator.executeForwarded.bind(parts.coordinator);
@@ -70,6 +73,7 @@ export function wireSerial(
     lanes,
     acceptor,
     ranges,
+    parked,
     execute,
   });
   const coordinator = new SerialCoordinator({
@@ -78,6 +82,7 @@ export function wireSerial(
     hlc,
     hints,
     commits,
+    commitLists,
     stopping: node.tasks.signal,
     counters: serialMetrics(node.metrics, lanes),
     contended: new ContendedPartitions(node.clock),
@@ -100,7 +105,7 @@ export function wireSerial(
   return {
     coordinator,
     replica,
-    handover: (scope) => new Handover({ context, coordinator }, scope),
+    handover: (scope) => new Handover({ context, coordinator, clock: { hlc, settings } }, scope),
     unsettled: async () => {
       await acceptor.open();
       return lanes.unsettled.keys();
@@ -108,7 +113,7 @@ export function wireSerial(
     start: () => followMetadata(node, paxos, upkeep),
     close: () => {
       coordinator.close();
-      commits.flush();
+      for (const queue of [commits, commitLists, parked]) queue.flush();
     },
   };
 }
@@ -132,7 +137,7 @@ function followMetadata(
 function wirePaxosState(
   node: NodeContext,
   { store, hlc, reserve, late }: OpenedNode,
-  heal: SerialParts['heal'],
+  { heal, parked }: Pick<SerialParts, 'heal'> & { readonly parked: CommitQueue },
 ): RangeStateParts {
   const lanes = new Lanes();
   const filter = new ReceiptFilter();
@@ -148,6 +153,8 @@ function wirePaxosState(
     lanes,
     gate,
     filter,
+    parked,
+    settings: late.settings,
     isOwned,
     readRange: (address, range) => readRange({ store, heal }, address, range),
   });

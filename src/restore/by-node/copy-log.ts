@@ -12,6 +12,7 @@ import {
   decodeSegmentHeader,
   DirectoryCursor,
   FRAME_HEADER,
+  isShared,
   isWholeValue,
   keyFileName,
   LOG_LIMITS,
@@ -154,7 +155,7 @@ function corruptValuesIn(frame: Frame, whole: Uint8Array): number {
   for (const cursor = new DirectoryCursor(frame); cursor.next();) {
     if (cursor.isRaw) continue;
     const { operation, place } = cursor.entry();
-    if (operation.kind !== 'put' || place === undefined) continue;
+    if (operation.kind !== 'put' || place === undefined || isShared(frame, place)) continue;
     const value = whole.subarray(place.position - frame.position);
     if (!isWholeValue(operation.key, value, place.length)) count += 1;
   }

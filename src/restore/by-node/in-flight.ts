@@ -29,6 +29,7 @@ import {
   DirectoryCursor,
   frameEntries,
   isDataKey,
+  isShared,
   plainValue,
   Progress,
   type Place,
@@ -45,6 +46,7 @@ import {
 import { BackupOwners } from '../backup-owners.js';
 import { ceilingOf } from '../log-reader.js';
 import { PartitionCut, type LoggedVote } from '../partition-cut.js';
+import { SharedValues } from '../shared-values.js';
 import { VoteHistory } from '../vote-history.js';
 import { needsMerge, staleHintMs } from './restored-cluster.js';
 
@@ -317,16 +319,22 @@ async function firstCeilingMs(log: BackupLog, segment: SegmentName): Promise<num
   return 0;
 }
 
-/** Yields the puts and removals of the keys with these first bytes. A removal has no place. */
+/** Yields the puts and removals of the keys with these first bytes. A removal has no place. Records need the Paxos state too. */
 async function* entriesOf(log: BackupLog, segment: SegmentName, prefixes: readonly number[]) {
+  const shared = new SharedValues();
   for await (const { frame, reader } of framesOf(log, segment))
     for (const cursor = new DirectoryCursor(frame); cursor.next();) {
       if (!prefixes.includes(frame.directory[cursor.keyStart]!)) continue;
       const { operation, place, replaced } = cursor.entry();
       if (operation.kind !== 'put' && operation.kind !== 'remove') continue;
       const { key } = operation;
-      const stored = place && (await reader.bytes(place.position, place.length));
-      const value = place && stored ? plainValue(key, stored, place) : NO_BYTES;
+      let value: Uint8Array = NO_BYTES;
+      if (place === undefined) shared.remove(key);
+      else if (isShared(frame, place)) value = shared.valueOf(key, place);
+      else {
+        value = plainValue(key, await reader.bytes(place.position, place.length), place);
+        shared.put(key, place, value);
+      }
       yield { key, place, value, replacedIn: replaced.segment };
     }
 }

@@ -7,6 +7,7 @@ import { errorCode } from '../../stdx/as-error.js';
 import {
   decodeSegmentHeader,
   frameEntries,
+  isShared,
   isWholeValue,
   SEGMENT_HEADER,
   SegmentReader,
@@ -55,7 +56,8 @@ async function damageIn(content: Content, segment: BackupSegment): Promise<strin
     if (frame === undefined || frame.end > bytes) return `has a damaged frame at byte ${position}`;
     const whole = await reader.bytes(position, frame.end - position);
     for (const { operation, place } of frameEntries(frame)) {
-      if (operation.kind !== 'put' || place === undefined) continue;
+      // The checksum of its proposal covers a shared value.
+      if (operation.kind !== 'put' || place === undefined || isShared(frame, place)) continue;
       if (!isWholeValue(operation.key, whole.subarray(place.position - position), place.length))
         return `has a corrupt record at byte ${place.position}`;
     }

@@ -12,6 +12,7 @@ import {
 import {
   replyBodyBytes,
   requestBodyBytes,
+  type OfferBasis,
   type PartitionPage,
   type PartitionRange,
   type PartitionState,
@@ -36,6 +37,9 @@ const REQUEST_KINDS = [
   'list-receipts',
   'adopt',
   'forward',
+  'offer',
+  'decide',
+  'commits',
 ] as const;
 const REPLY_KINDS = [
   'state',
@@ -47,6 +51,8 @@ const REPLY_KINDS = [
   'open',
   'entries',
   'result',
+  'differs',
+  'committed',
 ] as const;
 /** Added to the tag of a request in a unanimous ballot. */
 const UNANIMOUS = 0x80;
@@ -85,7 +91,14 @@ function writeRequestBody(fields: FieldWriter, body: SerialRequestBody): FieldWr
       return writeRange(fields, body.range);
     }
     case 'accept':
+    case 'decide':
       return writeProposal(fields.version(body.ballot), body.proposal);
+    case 'offer':
+      return writeProposal(writeBasis(fields, body.basis).version(body.ballot), body.proposal);
+    case 'commits':
+      return fields.list(body.commits, ({ partition, ballot, version }) =>
+        fields.bytes(partition).version(ballot).version(version),
+      );
     case 'commit':
       fields.version(body.ballot).version(body.version).u8(Number(body.isNeeded));
       return fields.optional(body.proposal, (proposal) => writeProposal(fields, proposal));
@@ -134,7 +147,24 @@ function readRequestBody(fields: FieldReader): SerialRequestBody {
       return { kind, ballot, keys, ids: ids.slice(0, -1), onlyDeletes: true, range };
     }
     case 'accept':
+    case 'decide':
       return { kind, ballot: fields.version(), proposal: readProposal(fields) };
+    case 'offer':
+      return {
+        kind,
+        basis: readBasis(fields),
+        ballot: fields.version(),
+        proposal: readProposal(fields),
+      };
+    case 'commits':
+      return {
+        kind,
+        commits: fields.list(() => ({
+          partition: fields.bytes(),
+          ballot: fields.version(),
+          version: fields.version(),
+        })),
+      };
     case 'commit':
       return {
         kind,
@@ -160,6 +190,28 @@ function readRequestBody(fields: FieldReader): SerialRequestBody {
     case 'forward':
       return { kind, request: only(decodeClientFrame(fields.raw()).ops).request };
   }
+}
+
+function writeBasis(fields: FieldWriter, basis: OfferBasis): FieldWriter {
+  const bytes = (value: Uint8Array): FieldWriter => fields.bytes(value);
+  fields.optional(basis.vote, ({ ballot, version }) => fields.version(ballot).version(version));
+  fields.u8(Number(basis.isCommitted)).u48(basis.watermarkMs).list(basis.keys, bytes);
+  fields.list(basis.versions, (version) => fields.optional(version, (one) => fields.version(one)));
+  return fields.list(basis.ids, bytes).u48(basis.idsUntilMs).u8(Number(basis.onlyDeletes));
+}
+
+function readBasis(fields: FieldReader): OfferBasis {
+  const bytes = (): Uint8Array => fields.bytes();
+  return {
+    vote: fields.optional(() => ({ ballot: fields.version(), version: fields.version() })),
+    isCommitted: fields.u8() !== 0,
+    watermarkMs: fields.u48(),
+    keys: fields.list(bytes),
+    versions: fields.list(() => fields.optional(() => fields.version())),
+    ids: fields.list(bytes),
+    idsUntilMs: fields.u48(),
+    onlyDeletes: fields.u8() !== 0,
+  };
 }
 
 function writeRange(fields: FieldWriter, range: PartitionRange | undefined): FieldWriter {
@@ -198,7 +250,10 @@ function writeReplyBody(fields: FieldWriter, body: SerialReplyBody): FieldWriter
       return fields.u48(body.sequence);
     case 'lacks':
     case 'done':
+    case 'differs':
       return fields;
+    case 'committed':
+      return fields.list(body.missed, (at) => fields.u16(at));
     case 'decision':
       return writeProposal(fields, body.proposal);
     case 'open':
@@ -249,7 +304,10 @@ function readReplyBody(fields: FieldReader): SerialReplyBody {
       return { kind, sequence: fields.u48() };
     case 'lacks':
     case 'done':
+    case 'differs':
       return { kind };
+    case 'committed':
+      return { kind, missed: fields.list(() => fields.u16()) };
     case 'decision':
       return { kind, proposal: readProposal(fields) };
     case 'open':

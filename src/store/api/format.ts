@@ -23,6 +23,7 @@ export {
   DirectoryCursor,
   FRAME_HEADER,
   frameEntries,
+  isShared,
   readFrameHeader,
   type Frame,
   type FrameOperation,

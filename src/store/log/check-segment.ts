@@ -55,7 +55,7 @@ export async function* checkSegment(
       if (operation.kind !== 'put' || place?.head === undefined) continue;
       const { key } = operation;
       const { position, length } = place;
-      const value = await reader.bytes(position, length);
+      const value = await reader.valueAt(place);
       if (!isLive()) return;
       if (isDataKey(key) && !isWholeValue(key, value, length)) suspects.push(copyBytes(key));
       if (position + length - from >= PART.bytes) yield partUpTo(position + length);

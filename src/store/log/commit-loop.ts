@@ -106,7 +106,7 @@ export class CommitLoop {
       while (this.#queue.length > 0) {
         if (log.isTurning) await this.#beginSegment();
         writes = this.#queue.splice(0);
-        const locator = new Locator(locating);
+        const locator = new Locator(locating, log.end.segment);
         const reading = locator.locate(writes);
         if (reading !== undefined) await reading;
         const upgrading = compression.count(locator);

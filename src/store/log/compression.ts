@@ -73,10 +73,11 @@ export class Compression {
       return isRecordKey(key)
         ? { kind: 'remove', key, removal: operation.removal }
         : { kind: 'remove-raw', key };
-    const { value, isNew } = operation;
+    const { value, isNew, within } = operation;
     if (!isRecordKey(key)) return { kind: 'put-raw', key, value };
     const stored = this.#compress(key, value, operation.compressed);
-    return { kind: 'put', key, value: stored?.value ?? value, original: stored?.original, isNew };
+    const original = stored?.original;
+    return { kind: 'put', key, value: stored?.value ?? value, original, isNew, within };
   };
 
   /** Returns the compressed form, if it is wanted and worthwhile. */

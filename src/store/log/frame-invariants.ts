@@ -2,7 +2,7 @@ import { assert } from '../../stdx/assert.js';
 import { compareBytes } from '../../stdx/bytes.js';
 import { plainValue } from './compression.js';
 import type { FrameTarget } from './frame-writer.js';
-import { decodeFrame, frameEntries, type FrameOperation } from './frame.js';
+import { decodeFrame, frameEntries, isShared, type FrameOperation } from './frame.js';
 import { headOf, plainLength, type Place } from './index-entry.js';
 import { isRecordKey, isWholeValue } from './record-keys.js';
 import type { SegmentTable } from './segment-table.js';
@@ -37,7 +37,7 @@ export function assertReadsBack(
     assert(read.kind === written?.kind, 'a frame holds its operations in order');
     if (read.kind === 'drop' || written.kind === 'drop') continue;
     assert(compareBytes(read.key, written.key) === 0, 'a frame holds the keys of its operations');
-    if (place === undefined) continue;
+    if (place === undefined || isShared(frame, place)) continue;
     const at = place.position - target.position;
     assertValue(read.key, bytes.subarray(at, at + place.length), place);
   }

@@ -58,21 +58,25 @@ export class FrameWriter {
   }
 
   #writePut({ segment, position }: FrameTarget, operation: PutOperation, placed: OnPlaced): void {
-    const { key, value, original } = operation;
+    const { key, value, original, sharedAt } = operation;
     const { length } = value;
     const savedBytes = original?.savedBytes ?? 0;
     const head = original?.head ?? (isCopiedToIndex(key, value) ? undefined : headOf(value));
     const op = head === undefined ? codec.PUT : codec.PUT_LARGE;
-    this.#beginEntry(op, key, original && codec.SNAPPY);
-    const place = { segment, position: position + this.#bodyAt, length, savedBytes, head };
+    this.#beginEntry(op, key, sharedAt === undefined ? original && codec.SNAPPY : codec.SHARED);
+    const at = sharedAt ?? position + this.#bodyAt;
+    const place = { segment, position: at, length, savedBytes, head };
     const replaced = placed(operation, place);
     this.#writeU32(replaced.segment);
     this.#writeU32(replaced.bytes);
     this.#writeU32(value.length);
     if (head !== undefined) this.#writeBytes(head);
     if (original !== undefined) this.#writeU32(savedBytes);
-    this.#frame.set(value, this.#bodyAt);
-    this.#bodyAt += value.length;
+    if (sharedAt !== undefined) this.#writeU32(sharedAt);
+    else {
+      this.#frame.set(value, this.#bodyAt);
+      this.#bodyAt += value.length;
+    }
   }
 
   #writeOther(operation: Exclude<FrameOperation, PutOperation>, replaced: ReplacedRecord): void {
@@ -144,6 +148,10 @@ function sizeOf(operations: readonly FrameOperation[]): {
     directoryBytes += codec.ENTRY + (operation.kind === 'drop' ? 0 : operation.key.length);
     switch (operation.kind) {
       case 'put': {
+        if (operation.sharedAt !== undefined) {
+          directoryBytes += codec.PUT_FIELDS + codec.SHARED_FIELDS;
+          break;
+        }
         const headBytes = isCopiedToIndex(operation.key, operation.value) ? 0 : HEAD_BYTES;
         directoryBytes += codec.PUT_FIELDS + (operation.original ? codec.SNAPPY_FIELDS : headBytes);
         bodyBytes += operation.value.length;

@@ -1,4 +1,4 @@
-import type { RecordRemoval } from '../../env/storage.js';
+import type { Enclosure, RecordRemoval } from '../../env/storage.js';
 import { readU16be, readU32be, readU48be, writeU32be } from '../../stdx/bytes.js';
 import { crc32c } from '../../stdx/crc32c.js';
 import { HEAD_BYTES, type Place } from './index-entry.js';
@@ -35,6 +35,18 @@ export const DROP = 7;
 /** The codec of a compressed value. Its entry ends with `head | saved bytes u32be`. */
 export const SNAPPY = 1;
 export const SNAPPY_FIELDS = HEAD_BYTES + 4;
+
+/**
+ * The codec of a record that shares the bytes of an open proposal, earlier in the same segment. Its
+ * entry ends with `head | position u32be`, and the frame's body has nothing for it.
+ */
+export const SHARED = 2;
+export const SHARED_FIELDS = HEAD_BYTES + 4;
+
+/** Whether a value of a frame lies in an earlier frame. */
+export function isShared(frame: Pick<Frame, 'position'>, place: Place): boolean {
+  return place.position < frame.position;
+}
 
 /** Log bytes that a record occupies, and frees when it is replaced. */
 export function logBytesOf(key: Uint8Array, place: Place): number {
@@ -73,6 +85,9 @@ export type FrameOperation =
   | (StoredValue & {
       readonly kind: 'put';
       readonly isNew?: boolean | undefined;
+      readonly within?: Enclosure | undefined;
+      /** The position in this segment that already has the value. */
+      readonly sharedAt?: number | undefined;
       readonly key: Uint8Array;
     })
   /** `removal` is not stored. */
@@ -185,9 +200,9 @@ export class DirectoryCursor {
   keyStart = 0;
   keyEnd = 0;
   #op = 0;
-  #isCompressed = false;
+  #codec = 0;
   #end = 0;
-  /** The current value's position in the segment, and its length. */
+  /** The position and length of the current entry's part of the body. */
   #position: number;
   #length = 0;
 
@@ -206,13 +221,15 @@ export class DirectoryCursor {
     const at = this.#end;
     if (at >= directory.length) return false;
     const op = (this.#op = directory[at]!);
-    this.#isCompressed = directory[at + 1] === SNAPPY;
+    const codec = (this.#codec = directory[at + 1]!);
     this.keyStart = at + ENTRY;
     const fields = (this.keyEnd = this.keyStart + readU16be(directory, at + 2));
     this.#position += this.#length;
-    this.#length = op === PUT || op === PUT_LARGE ? readU32be(directory, fields + 8) : 0;
+    const hasBody = (op === PUT || op === PUT_LARGE) && codec !== SHARED;
+    this.#length = hasBody ? readU32be(directory, fields + 8) : 0;
     if (op === PUT) this.#end = fields + PUT_FIELDS;
-    else if (this.#isCompressed) this.#end = fields + PUT_FIELDS + SNAPPY_FIELDS;
+    else if (codec === SNAPPY) this.#end = fields + PUT_FIELDS + SNAPPY_FIELDS;
+    else if (codec === SHARED) this.#end = fields + PUT_FIELDS + SHARED_FIELDS;
     else if (op === PUT_LARGE) this.#end = fields + PUT_FIELDS + HEAD_BYTES;
     else if (op === PUT_RAW) this.#end = fields + 4 + readU32be(directory, fields);
     else if (op === REMOVE_RAW) this.#end = fields;
@@ -228,8 +245,9 @@ export class DirectoryCursor {
     if (op === PUT || op === PUT_LARGE) {
       const headEnd = at + PUT_FIELDS + HEAD_BYTES;
       const head = op === PUT ? undefined : directory.subarray(at + PUT_FIELDS, headEnd);
-      const savedBytes = this.#isCompressed ? readU32be(directory, headEnd) : 0;
-      const place = { segment, position: this.#position, length: this.#length, savedBytes, head };
+      const savedBytes = this.#codec === SNAPPY ? readU32be(directory, headEnd) : 0;
+      const position = this.#codec === SHARED ? readU32be(directory, headEnd) : this.#position;
+      const place = { segment, position, length: readU32be(directory, at + 8), savedBytes, head };
       const operation = { kind: 'put', key, value: head ?? NO_VALUE } as const;
       return { operation, replaced: readReplaced(directory, at), place };
     }

@@ -3,9 +3,16 @@ import type { BatchOperation, SeenEntry, Storage } from '../../env/storage.js';
 import { StoreDamage } from '../../env/store-damage.js';
 import { cacheHash } from '../../stdx/byte-cache.js';
 import { byteText } from '../../stdx/byte-text.js';
+import { readU32be } from '../../stdx/bytes.js';
 import type { BackgroundWrite, Move } from './collector/evacuation.js';
 import type { FrameOperation } from './frame.js';
-import { decodeIndexEntry, isPlainValue, isSamePlace } from './index-entry.js';
+import {
+  decodeIndexEntry,
+  HEAD_BYTES,
+  INLINE_BYTES,
+  isPlainValue,
+  isSamePlace,
+} from './index-entry.js';
 import type { KnownPlace, PlaceCache } from './place-cache.js';
 import type { ProposalEntries } from './proposal-entries.js';
 
@@ -39,11 +46,14 @@ export class Locator {
   /** The key of each record operation, by position. Operations on the same key share it. */
   readonly records: (LocatedKey | undefined)[] = [];
   readonly #parts: LocatorParts;
+  readonly #segment: number;
   readonly #located = new Map<string, LocatedKey>();
   #unknown: LocatedKey[] = [];
 
-  constructor(parts: LocatorParts) {
+  /** @param segment the segment that gets the frame */
+  constructor(parts: LocatorParts, segment: number) {
     this.#parts = parts;
+    this.#segment = segment;
   }
 
   /** Builds `operations` and `records`. Returns a promise if it must read the index. */
@@ -55,10 +65,30 @@ export class Locator {
   #add(writes: readonly BackgroundWrite[]): Promise<void> | undefined {
     for (const { operations } of writes)
       for (const operation of operations) {
-        this.operations.push(operation);
+        this.operations.push(operation.kind === 'put' ? this.#shared(operation) : operation);
         this.records.push(this.#recordOf(operation));
       }
     return this.#unknown.length > 0 ? this.#lookUp() : undefined;
+  }
+
+  /**
+   * Lets a large record share the bytes of its proposal, on two conditions. They are in this segment,
+   * so that segments stay independent. And its key has not changed since, so that positions still
+   * order the changes of a key.
+   */
+  #shared(put: Extract<FrameOperation, { kind: 'put' }>): FrameOperation {
+    const { key, value, original, within } = put;
+    if (within === undefined || original !== undefined || value.length < INLINE_BYTES) return put;
+    const { places, proposals } = this.#parts;
+    const { place, frames = 0 } = proposals.held(byteText(within.key)) ?? {};
+    const isThere =
+      typeof place === 'object' &&
+      place.segment === this.#segment &&
+      place.head !== undefined &&
+      readU32be(place.head, HEAD_BYTES - 4) === within.checksum;
+    if (!isThere || !places.isUnchanged(key, frames) || this.#located.has(byteText(key)))
+      return put;
+    return { kind: 'put', key, value, sharedAt: place.position + within.offset };
   }
 
   #recordOf(operation: FrameOperation): LocatedKey | undefined {
@@ -110,8 +140,12 @@ export class Locator {
 
   /** Adds the records' changes to a batch for the index. Call it when the frame is durable. */
   addEntries(entries: BatchOperation[]): void {
+    const {
+      proposals,
+      places: { frames },
+    } = this.#parts;
     for (const [name, { entry, place, isProposal }] of this.#located)
-      if (entry !== undefined && !(isProposal && this.#parts.proposals.take(name, entry, place)))
+      if (entry !== undefined && !(isProposal && proposals.take(name, entry, { place, frames })))
         entries.push(entry);
   }
 

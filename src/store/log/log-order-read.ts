@@ -12,6 +12,7 @@ import { dataOfSlots } from '../data-range.js';
 import { pageOf, type WalkedPage } from '../walk.js';
 import { frameEntries } from './frame.js';
 import { plainLength, type Place } from './index-entry.js';
+import { isDataKey } from './record-keys.js';
 import { SegmentReader } from './segment-reader.js';
 import type { Segment, SegmentTable } from './segment-table.js';
 import { lengthOf, valueOrPlace, ValueReader } from './value-reader.js';
@@ -178,12 +179,13 @@ export class LogOrderRead implements OrderedRead {
     for await (const frame of reader.frames(0)) {
       if (typeof frame === 'number') continue;
       for (const { operation, place } of frameEntries(frame)) {
-        if (operation.kind !== 'put' || place === undefined) continue;
+        // An open proposal can have the same mark as the record within it.
+        if (operation.kind !== 'put' || place === undefined || !isDataKey(operation.key)) continue;
         const { position, length, savedBytes } = place;
         if (length < MARK_BYTES || (marks[byteOf(position)]! & bitOf(position)) === 0) continue;
         const { key } = operation;
         if (!this.#page.hasRoomFor(key.length + plainLength(place))) yield;
-        const value = await reader.bytes(position, length);
+        const value = await reader.valueAt(place);
         if (!isThere()) return;
         this.#page.entries.push({ key, value, savedBytes });
         this.#page.spend(key.length + plainLength(place));

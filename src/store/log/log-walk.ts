@@ -1,7 +1,7 @@
 import type { LogFile, LogFolder } from '../../env/storage.js';
 import { StoreDamage } from '../../env/store-damage.js';
 import { noteDroppedFrame, type DroppedFramesEnv } from '../loss/dropped-frames.js';
-import { FRAME_HEADER, frameEntries, readFrameHeader, type Frame } from './frame.js';
+import { FRAME_HEADER, frameEntries, isShared, readFrameHeader, type Frame } from './frame.js';
 import { isWholeValue } from './record-keys.js';
 import type { LogEnd } from './record-log.js';
 import { holdName, holdsIn, type PersistedHold } from './segment-holds.js';
@@ -221,7 +221,7 @@ function gapError({ segment, position, number }: LogEnd): StoreDamage {
  */
 async function isWhole(reader: SegmentReader, frame: Frame): Promise<boolean> {
   for (const { operation, place } of frameEntries(frame)) {
-    if (operation.kind !== 'put' || place === undefined) continue;
+    if (operation.kind !== 'put' || place === undefined || isShared(frame, place)) continue;
     const value = await reader.bytes(place.position, place.length);
     if (!isWholeValue(operation.key, value, place.length)) return false;
   }

@@ -9,9 +9,14 @@ import type { KnownPlace } from './place-cache.js';
 /** More held entries than this are written to the index. */
 const HELD_ENTRIES = 2_048;
 
-interface HeldEntry {
-  readonly entry: Extract<BatchOperation, { type: 'put' }>;
+/** Where a proposal is, and how many frames the index had taken before it. */
+export interface LoggedProposal {
   readonly place: KnownPlace;
+  readonly frames: number;
+}
+
+interface HeldEntry extends LoggedProposal {
+  readonly entry: Extract<BatchOperation, { type: 'put' }>;
 }
 
 /**
@@ -51,14 +56,19 @@ export class ProposalEntries {
     return this.#held.get(name)?.place ?? (this.#stored?.has(name) === false ? 'none' : undefined);
   }
 
+  /** Returns a proposal by its key's `byteText`, unless it has been written to the index. */
+  held(name: string): LoggedProposal | undefined {
+    return this.#held.get(name);
+  }
+
   /** Applies a durable change in memory. Returns false if the index must apply it instead. */
-  take(name: string, entry: BatchOperation, place: KnownPlace): boolean {
+  take(name: string, entry: BatchOperation, { place, frames }: LoggedProposal): boolean {
     if (this.#stored?.has(name) !== false) {
       if (entry.type === 'del') this.#stored?.delete(name);
       return false;
     }
     if (entry.type === 'del') this.#held.delete(name);
-    else this.#held.set(name, { entry, place });
+    else this.#held.set(name, { entry, place, frames });
     return true;
   }
 

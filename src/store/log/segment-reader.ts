@@ -1,4 +1,4 @@
-import type { LogFolder } from '../../env/storage.js';
+import type { LogFolder, Place } from '../../env/storage.js';
 import { StoreDamage } from '../../env/store-damage.js';
 import {
   decodeFrame,
@@ -29,6 +29,8 @@ export interface ReadOptions {
   readonly skipsBadBlocks: boolean;
   /** Bytes per read. A reader of all values needs several frames, or it reads most bytes twice. */
   readonly windowBytes?: number;
+  /** Reads the values that lie before the window, if the usual reads reuse their buffer. */
+  readonly lookBack?: Files;
 }
 
 /** Reads the frames of one segment in order, with few large reads. */
@@ -37,12 +39,18 @@ export class SegmentReader {
   readonly #files: Files;
   readonly #length: number;
   readonly #file: BufferedFile;
+  readonly #behind: BufferedFile;
 
   constructor(files: Files, id: SegmentId, options: ReadOptions) {
     this.id = id;
     this.#files = files;
     this.#length = options.bytes;
-    this.#file = new BufferedFile(files, segmentName(id.number), options);
+    const name = segmentName(id.number);
+    this.#file = new BufferedFile(files, name, options);
+    this.#behind = new BufferedFile(options.lookBack ?? files, name, {
+      ...options,
+      windowBytes: 0,
+    });
   }
 
   /**
@@ -129,6 +137,12 @@ export class SegmentReader {
   /** Up to `length` bytes from a position; fewer at the end of the file. The caller must not change them. */
   bytes(position: number, length: number): Promise<Uint8Array> {
     return this.#file.bytes(position, length);
+  }
+
+  /** Like `bytes`, but a shared value does not move the window back, which would read it all again. */
+  valueAt({ position, length }: Place): Promise<Uint8Array> {
+    const isBehind = this.#file.peekRest(position) === undefined;
+    return (isBehind ? this.#behind : this.#file).bytes(position, length);
   }
 
   /** The first valid frame at or after a position. */

@@ -5,6 +5,7 @@ import { ballotAt, type QuorumState } from '../../../src/core/serial/paxos-rules
 import { encodeDataKey } from '../../../src/core/version/data-key.js';
 import { decodeRecord, encodeRecord } from '../../../src/core/version/record-codec.js';
 import { Recovery } from '../../../src/node/repair/recovery.js';
+import { Acceptor } from '../../../src/node/serial/acceptor.js';
 import { BallotGate } from '../../../src/node/serial/ballot-gate.js';
 import { Handover } from '../../../src/node/serial/handover.js';
 import { Lane } from '../../../src/node/serial/lanes.js';
@@ -87,6 +88,64 @@ const denyingUnknown = inMethod(
     },
 );
 
+function inOffer(mistake: Partial<Parameters<Round['offer']>[1]>): Plant {
+  return inMethod(
+    Round.prototype,
+    'offer',
+    (right) =>
+      function (this: Round, proposal, read) {
+        return right.call(this, proposal, { ...read, ...mistake });
+      },
+  );
+}
+
+const votingFirst = inMethod(
+  Round.prototype,
+  'offer',
+  (right) =>
+    async function (this: Round, proposal, read) {
+      const { router } = this.context;
+      const { epoch, namespace } = this.voters.plan;
+      const body = { kind: 'accept', ballot: proposal.version, proposal } as const;
+      const request = { kind: 'serial', epoch, namespace, key: this.key, body } as const;
+      await new Promise((done) => {
+        router.send(router.ownId, { request, remainingMs: 1_000 }, done);
+      });
+      return await right.call(this, proposal, read);
+    },
+);
+
+const ignoringBasis = inMethod(
+  Round.prototype,
+  'offer',
+  () =>
+    function (this: Round, proposal) {
+      return this.decide(proposal.version, proposal);
+    },
+);
+
+const answeringAlone = inMethod(
+  Round.prototype,
+  'prepare',
+  (right) =>
+    async function (this: Round, request, mayOffer) {
+      const basis = await right.call(this, request, mayOffer);
+      Object.defineProperty(this, 'isAlone', { value: false });
+      return basis;
+    },
+);
+
+const forgettingKept = inMethod(
+  Acceptor.prototype,
+  'load',
+  (right) =>
+    async function (this: Acceptor, lane) {
+      const head = await right.call(this, lane);
+      lane.kept = [];
+      return head;
+    },
+);
+
 const notFencing = inMethod(BallotGate.prototype, 'fence', () => () => undefined);
 const notSettling = inMethod(SerialCoordinator.prototype, 'settle', () => () => Promise.resolve());
 
@@ -143,6 +202,18 @@ const BUGS: readonly (readonly [bug: string, story: keyof typeof SCENARIOS, plan
     'expiryDuringWrite',
     inInspect({ watermarkMs: Infinity }),
   ],
+  ['a coordinator votes before a peer has', 'offerMissesDecision', votingFirst],
+  ['a peer takes an offer for an accept', 'offerMissesDecision', ignoringBasis],
+  ['a peer compares no records', 'offerFromGap', inOffer({ keys: [], versions: [] })],
+  ['a peer compares no receipts', 'offerRepeatsId', inOffer({ ids: [] })],
+  ["a peer does not judge an id's age", 'offerOutlivesReceipt', inOffer({ idsUntilMs: 2 ** 47 })],
+  ['a failed condition is answered by one replica', 'conditionFailsOnGap', answeringAlone],
+  [
+    'one of five voters makes an offer',
+    'offerAmongFive',
+    inMethod(Round.prototype, 'suitsOffer', () => () => true),
+  ],
+  ['a new head drops the receipts of the last', 'retryAfterRewrite', forgettingKept],
 ];
 
 it.each(BUGS)('the checker catches it when %s', async (_, scenario, plant) => {

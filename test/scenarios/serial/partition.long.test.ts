@@ -20,10 +20,10 @@ function corrupt(stage: SerialCluster, name: string, keys: readonly Uint8Array[]
 }
 
 describe('a serial partition', () => {
-  it('needs two round trips for a write, and one for a read or a failed condition', async () => {
+  it('needs one round trip for a write, a read or a failed condition', async () => {
     const stage = await SerialCluster.open();
     const steps = stepsOf(await stage.run(stage.send(A, stage.requestOf(ADD))));
-    expect(steps?.join(' ')).toBe('prepare prepare accept accept accept');
+    expect(steps?.join(' ')).toBe('prepare offer offer decide');
     expect(stepsOf(await stage.run(stage.send(A, stage.requestOf(GET))))).toEqual([
       'inspect',
       'inspect',

@@ -69,6 +69,12 @@ const LOG_FINDER: ClusterObserver = {
   failed: () => undefined,
 };
 
+export function upkeepOf(run: NodeRun): LogUpkeep {
+  const upkeep = upkeeps.get(run);
+  assert(upkeep !== undefined, 'the cluster comes from loggedCluster');
+  return upkeep;
+}
+
 /** Boots an empty cluster, at `atMs` if that is given. With `graceMs`, it purges tombstones that soon. */
 export async function loggedCluster(
   size: number,
@@ -129,9 +135,7 @@ export class BackupDir {
   /** Like `take`, but the nodes seal their logs, so later backups can continue this one. */
   async sealAndTake(): Promise<string> {
     for (const run of this.#cluster.running()) {
-      const upkeep = upkeeps.get(run);
-      assert(upkeep !== undefined, 'the cluster comes from loggedCluster');
-      const sealed = await this.#cluster.run(upkeep.seal());
+      const sealed = await this.#cluster.run(upkeepOf(run).seal());
       this.#copyLog(run.machine.name);
       this.#early.set(run.machine.name, sealed.segments);
       await this.#cluster.run(sealed.release());

@@ -28,6 +28,16 @@ async function replaceOwner(stage: SerialCluster): Promise<void> {
   stage.steer(Y, { ...via(C, D), commit: [C, D] });
 }
 
+/** A write that B and C commit, and one after it that all commit. A then has their head, and a gap. */
+async function gapOnA(stage: SerialCluster, request: Intent): Promise<void> {
+  stage.steer(X, { ...via(B, C), commit: [B, C] });
+  await stage.call(X, request);
+  stage.steer(X, { prepare: [B, C], accept: [A, B, C], commit: [A, B, C] });
+  await stage.call(X, put('x'));
+}
+
+export const RETRIED: Intent = { ...ADD, id: 'call', isGenerated: true };
+
 /** Plays a story and returns the checker's complaint, if any. Each story ends with a read. */
 function scenario(
   play: (stage: SerialCluster) => Promise<Intent>,
@@ -195,5 +205,75 @@ export const SCENARIOS = {
     stage.release(X);
     await stage.run(renewal);
     return { get: 'note' };
+  }),
+
+  offerMissesDecision: scenario(async (stage) => {
+    stage.steer(X, via(B, C));
+    await stage.call(X, ADD_FIVE);
+    await stage.call(A, ADD);
+    return GET;
+  }),
+
+  offerFromGap: scenario(async (stage) => {
+    await gapOnA(stage, ADD_FIVE);
+    await stage.call(A, ADD);
+    return GET;
+  }),
+
+  offerRepeatsId: scenario(async (stage) => {
+    const once = { ...put('first'), id: 'once' };
+    await gapOnA(stage, once);
+    await stage.call(A, once);
+    return { get: 'note' };
+  }),
+
+  offerOutlivesReceipt: scenario(async (stage) => {
+    // The first repair raises the watermarks, which would stop the offer too.
+    await stage.scheduler.advance(10_000);
+    const retried = { ...put('first'), id: 'call', isGenerated: true, ageMs: 595_000 };
+    await gapOnA(stage, retried);
+    stage.steer(A, { offer: [B, C], holds: [B, C] });
+    await stage.call(A, retried);
+    const isSwept = (name: string): boolean => stage.stateKeys(name, 'receipt').length === 1;
+    while (![B, C].every(isSwept)) await stage.scheduler.advance(5_000);
+    stage.release(A);
+    await stage.scheduler.advance(100);
+    return { get: 'note' };
+  }),
+
+  conditionFailsOnGap: scenario(async (stage) => {
+    await gapOnA(stage, ADD_FIVE);
+    await stage.call(A, { ...put('y'), tests: [{ cell: 'a', is: '5' }] });
+    return GET;
+  }),
+
+  offerAmongFive: scenario(
+    async (stage) => {
+      stage.steer(X, via(C, Y));
+      await stage.call(X, ADD_FIVE);
+      stage.steer(A, via(B));
+      await stage.call(A, ADD);
+      stage.steer(Y, via(A, B));
+      return GET;
+    },
+    { replication: { dc1: 3, dc2: 2 } },
+  ),
+
+  retryAfterRewrite: scenario(async (stage) => {
+    await stage.call(A, RETRIED);
+    await stage.call(A, put('x'));
+    await stage.call(B, RETRIED);
+    return GET;
+  }),
+
+  keptReceiptMoves: scenario(async (stage) => {
+    stage.steer(X, { ...via(A, B), commit: [A, B] });
+    await stage.call(X, RETRIED);
+    stage.steer(X, { prepare: [A, B], accept: [B, C], commit: [B, C] });
+    await stage.call(X, put('x'));
+    stage.absent = B;
+    await replaceOwner(stage);
+    await stage.call(Y, RETRIED);
+    return GET;
   }),
 } as const;

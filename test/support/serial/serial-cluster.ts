@@ -5,6 +5,8 @@ import { namespaceNamed } from '../../../src/core/metadata/namespaces.js';
 import type { ClientRequest, ClientResult } from '../../../src/core/operations.js';
 import type { KeyValue } from '../../../src/core/serial/serial-messages.js';
 import { STATE_KEYS, STATE_KIND } from '../../../src/core/serial/state-format.js';
+import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
+import type { Version } from '../../../src/core/version/version.js';
 import type { PeerLink } from '../../../src/env/transport.js';
 import { eachTurn } from '../../../src/host/turn.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
@@ -29,20 +31,26 @@ import { BootedCluster } from '../cluster/booted-cluster.js';
 /** A, B and C own the partition, and D is the spare node in dc1. X and Y, in dc2, only coordinate. */
 export const [D, A, B, C, X, Y] = ['n1', 'n2', 'n3', 'n4', 'n5', 'n6'] as const;
 
-const STEERED = ['inspect', 'prepare', 'accept', 'commit', 'write'] as const;
+const STEERED = ['inspect', 'prepare', 'accept', 'offer', 'commit', 'write'] as const;
 const CUT_OFF = { kind: 'failed', code: 'KV_UNREACHABLE', message: 'cut off' } as const;
 
 /** The nodes that each kind of message reaches. Kinds that are not listed reach none. */
 type Reach = Partial<Record<(typeof STEERED)[number], readonly string[]>> & {
-  /** Accepts for these nodes wait for `release`. */
+  /** Accepts and offers for these nodes wait for `release`. */
   readonly holds?: readonly string[];
 };
 
-export type Intent = Omit<TargetedIntent, 'partition'> & { readonly timeoutMs?: number };
+export type Intent = Omit<TargetedIntent, 'partition'> & {
+  readonly timeoutMs?: number;
+  /** Sends a version in place of the id, as a library does. A repeat of the id is then a retry. */
+  readonly isGenerated?: boolean;
+  /** How long ago that version was issued. */
+  readonly ageMs?: number;
+};
 
 /** Reaches these replicas with everything but commits and hints. */
 export function via(...nodes: readonly string[]): Reach {
-  return { inspect: nodes, prepare: nodes, accept: nodes };
+  return { inspect: nodes, prepare: nodes, accept: nodes, offer: nodes };
 }
 
 /** A cluster in which a test steers the messages of one serial partition, and records its history. */
@@ -53,6 +61,7 @@ export class SerialCluster extends BootedCluster {
   /** Keeps a move from finishing, after it has dealt with the open proposals. */
   stallsMoves = false;
   readonly #history: SerialCall[] = [];
+  readonly #versions = new Map<string, Version>();
   readonly #reach = new Map<string, Reach>();
   readonly #held = new Map<string, (() => void)[]>();
   /** The newest link of each pair, because a peer's restart replaces it while messages are held. */
@@ -63,10 +72,15 @@ export class SerialCluster extends BootedCluster {
 
   static async open({
     graceMs,
+    isUpgrading = false,
     ...spec
-  }: Partial<NamespaceSpec> & { readonly graceMs?: number } = {}): Promise<SerialCluster> {
+  }: Partial<NamespaceSpec> & {
+    readonly graceMs?: number;
+    readonly isUpgrading?: boolean;
+  } = {}): Promise<SerialCluster> {
     const stage = new SerialCluster(new Scheduler(eachTurn), 1);
     stage.startOptions = { vnodes: 4, repairCycleMs: graceMs ?? 3_600_000 };
+    if (isUpgrading) stage.settings = DEFAULT_SETTINGS;
     if (graceMs !== undefined)
       stage.settings = { ...stage.settings, graceMs, hintWindowMs: graceMs };
     stage.locationOf = (host) => ({
@@ -126,11 +140,23 @@ export class SerialCluster extends BootedCluster {
     if (intent.get !== undefined) return { kind: 'get', ...common };
     return {
       kind: 'transact',
-      id: intent.id,
-      version: undefined,
+      id: intent.isGenerated === true ? undefined : intent.id,
+      version: intent.isGenerated === true ? this.#versionOf(intent) : undefined,
       ...transactionOf({ partition, ...intent }),
       ...common,
     };
+  }
+
+  #versionOf({ id = '', ageMs = 0 }: Intent): Version {
+    const ms = Math.floor(this.machine(D).clock.wallMs()) - ageMs;
+    const version = this.#versions.get(id) ?? {
+      ms,
+      logical: 0,
+      writerHi: 1 << 20,
+      writerLo: this.#versions.size,
+    };
+    this.#versions.set(id, version);
+    return version;
   }
 
   send(name: string, request: ClientRequest, timeoutMs = 2_000): Promise<ClientResult | KvError> {
@@ -238,7 +264,10 @@ export class SerialCluster extends BootedCluster {
       if (this.stallsMoves && kindOf(request) === 'list-heads') done(CUT_OFF);
       else if (reach === undefined || kind === undefined) send();
       else if (reach[kind]?.includes(link.address.host) !== true) done(CUT_OFF);
-      else if (reach.holds?.includes(link.address.host) === true && kind === 'accept')
+      else if (
+        reach.holds?.includes(link.address.host) === true &&
+        (kind === 'accept' || kind === 'offer')
+      )
         this.#held.set(from, [...(this.#held.get(from) ?? []), send]);
       else send();
     };
@@ -247,5 +276,6 @@ export class SerialCluster extends BootedCluster {
 }
 
 function kindOf(request: DataRequest): string {
-  return request.kind === 'serial' ? request.body.kind : request.kind;
+  if (request.kind !== 'serial') return request.kind;
+  return request.body.kind === 'commits' ? 'commit' : request.body.kind;
 }

@@ -272,7 +272,7 @@ export class Evacuation {
     let movedBytes = 0;
     for (const record of records) {
       const { key, place } = record;
-      const read = await reader.bytes(place.position, place.length);
+      const read = await reader.valueAt(place);
       const logged = values.subarray(at, (at += read.length));
       logged.set(read);
       const value = isWholeValue(key, logged, place.length)
@@ -320,7 +320,7 @@ export async function* findUnconverted(
     compression.wants(key, plainLength(place)) === (place.savedBytes === 0);
   for await (const { records, bytes } of pagesOf(scan, differs)) {
     for (const { key, place } of records) {
-      const value = await reader.bytes(place.position, place.length);
+      const value = await reader.valueAt(place);
       if (compression.converted(key, value, place) !== undefined) return true;
     }
     yield scanOnlyStep(bytes);

@@ -1,11 +1,13 @@
 import type { LogFolder } from '../../../env/storage.js';
 import type { Pacer } from '../../../pacing/pacer.js';
 import { SpareBuffer } from '../../../stdx/spare-buffer.js';
-import { frameEntries, type FrameOperation, type Origin } from '../frame.js';
+import { frameEntries, isShared, type FrameOperation, type Origin } from '../frame.js';
 import { plainLength, type Place } from '../index-entry.js';
 import type { LogLimits } from '../log-limits.js';
 import { SegmentReader } from '../segment-reader.js';
 import type { Segment } from '../segment-table.js';
+
+type Files = Pick<LogFolder, 'read'>;
 
 /** Maximum directory entries per step. */
 export const STEP_ENTRIES = 512;
@@ -39,12 +41,12 @@ export interface Page {
   wantedBytes: number;
 }
 
-function readerOf(files: Pick<LogFolder, 'read'>, victim: Segment): SegmentReader {
-  return new SegmentReader(files, victim, { bytes: victim.bytes, skipsBadBlocks: true });
+function readerOf(files: Files, victim: Segment, lookBack = files): SegmentReader {
+  return new SegmentReader(files, victim, { bytes: victim.bytes, skipsBadBlocks: true, lookBack });
 }
 
 /** Reads a segment's values. It reuses its window, so a value is valid only until the next call. */
-export type SegmentValues = Pick<SegmentReader, 'bytes'>;
+export type SegmentValues = Pick<SegmentReader, 'valueAt'>;
 
 export function valuesOf({ files, victim }: SegmentScan): SegmentValues {
   const spare = new SpareBuffer();
@@ -53,7 +55,7 @@ export function valuesOf({ files, victim }: SegmentScan): SegmentValues {
     spare.give(window);
     return window.subarray(0, await files.readInto(name, position, window));
   };
-  return readerOf({ read }, victim);
+  return readerOf({ read }, victim, files);
 }
 
 /** Lists a segment's removals and wanted records, one step's worth at a time. It reads no values. */
@@ -81,7 +83,7 @@ export async function* pagesOf(
           page.records.push({ key: operation.key, place });
           page.wantedBytes += plainLength(place);
         }
-        page.bytes += place.length;
+        if (!isShared(frame, place)) page.bytes += place.length;
       } else if (operation.kind === 'carried') page.removals.push(operation);
       else if (operation.kind === 'remove')
         page.removals.push({ kind: 'carried', key: operation.key, origin });

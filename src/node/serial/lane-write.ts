@@ -1,0 +1,140 @@
+import { isAvailable } from '../../core/features.js';
+import type { OpenProposal, Proposal, Receipt, Vote } from '../../core/serial/serial-messages.js';
+import {
+  encodeHead,
+  encodeOpen,
+  encodeReceipt,
+  recordOffsets,
+  STATE_KIND,
+  stateKey,
+  type Head,
+} from '../../core/serial/state-format.js';
+import { versionOfRecord } from '../../core/version/record-codec.js';
+import type { BatchOperation } from '../../env/storage.js';
+import { assert } from '../../stdx/assert.js';
+import { readU32be } from '../../stdx/bytes.js';
+import type { DecidedRecord, SystemWrite } from '../../store/api/access.js';
+import type { Lane } from './lanes.js';
+import type { ReceiptFilter } from './receipt-filter.js';
+import {
+  isUserId,
+  NO_RECEIPTS,
+  removableBeforeMs,
+  timeOfId,
+  type ReceiptClock,
+} from './receipts.js';
+import { SERIAL_LIMITS } from './serial-limits.js';
+import { verifyRecords } from './state-store.js';
+
+export interface LaneWriteParts extends ReceiptClock {
+  readonly filter: ReceiptFilter;
+}
+
+/** One atomic change of a partition's stored state. Build and submit it in the lane's turn. */
+export class LaneWrite implements SystemWrite {
+  readonly priority = 'live';
+  readonly operations: BatchOperation[] = [];
+  records: readonly DecidedRecord[] | undefined = undefined;
+  readonly #parts: LaneWriteParts;
+  readonly #lane: Lane;
+  /** The receipts that the head keeps after this write. */
+  #kept: readonly Receipt[] | undefined;
+  #isRewritten = false;
+  #openRecords: readonly DecidedRecord[] | undefined;
+
+  constructor(parts: LaneWriteParts, lane: Lane) {
+    assert(lane.kept !== undefined, 'a replica reads its head before it changes its state');
+    this.#parts = parts;
+    this.#lane = lane;
+    this.#kept = lane.kept;
+  }
+
+  /**
+   * Adds a decision's records, head and receipts. The head keeps the receipts of a partition that is
+   * rarely written, because it will probably outlive them.
+   * @throws KvError KV_CORRUPT
+   */
+  commit(vote: Vote, proposal: Proposal, { isFollowed = false }): void {
+    const { address, head, open, openRecords } = this.#lane;
+    const { receipts } = proposal;
+    const known = proposal === open?.proposal ? openRecords : undefined;
+    const records = known ?? verifyRecords(address, proposal.records);
+    this.records = this.records === undefined ? records : [...this.records, ...records];
+    this.#isRewritten ||=
+      isFollowed ||
+      (head !== undefined && head.ballot.ms + SERIAL_LIMITS.retryMs > vote.version.ms);
+    const written = proposal.records.map(({ key, value }) => ({
+      key,
+      version: versionOfRecord(value),
+    }));
+    const mayKeep = ({ id }: Receipt): boolean =>
+      isUserId(id) || timeOfId(id) <= vote.version.ms + SERIAL_LIMITS.keptLeadMs;
+    const keepsReceipts = !this.#isRewritten && receipts.every(mayKeep) && this.#isUpgraded();
+    this.#putHead({ ballot: vote.ballot, version: vote.version, receipts, written, keepsReceipts });
+  }
+
+  /** Adds the head of another owner, whose records this replica has. */
+  adopt({ ballot, version }: Vote, { receipts, written }: Head): void {
+    this.#putHead({ ballot, version, receipts, written, keepsReceipts: false });
+  }
+
+  removeHead(): void {
+    this.#storeKept();
+    this.operations.push({ type: 'del', key: stateKey(STATE_KIND.head, this.#lane.address) });
+  }
+
+  /** Replaces or removes the open proposal. @throws KvError KV_CORRUPT */
+  setOpen(open: OpenProposal | undefined): void {
+    const { address } = this.#lane;
+    const key = stateKey(STATE_KIND.open, address);
+    if (open === undefined) {
+      this.operations.push({ type: 'del', key });
+      return;
+    }
+    const records = verifyRecords(address, open.proposal.records);
+    const value = encodeOpen(key, open);
+    this.operations.push({ type: 'put', key, value });
+    const checksum = readU32be(value, value.length - 4);
+    const offsets = this.#isUpgraded() ? recordOffsets(open.proposal, value) : undefined;
+    this.#openRecords = records.map(({ dataKey, record }, at) => ({
+      dataKey,
+      record,
+      within: offsets && { key, checksum, offset: offsets[at]! },
+    }));
+  }
+
+  /** Call it when the write is durable, and the lane has its new votes. */
+  applied(): void {
+    this.#lane.kept = this.#kept;
+    if (this.#openRecords !== undefined) this.#lane.openRecords = this.#openRecords;
+  }
+
+  #isUpgraded(): boolean {
+    return isAvailable(this.#parts.settings(), 'oneRound');
+  }
+
+  #putHead(head: Head): void {
+    const key = stateKey(STATE_KIND.head, this.#lane.address);
+    this.#storeKept();
+    this.operations.push({ type: 'put', key, value: encodeHead(key, head) });
+    for (const receipt of head.receipts)
+      // A user's id outlives its head. Kept receipts are read again, which saves their memory.
+      if (head.keepsReceipts === true && !isUserId(receipt.id)) this.#kept = undefined;
+      else this.#putReceipt(receipt);
+  }
+
+  #storeKept(): void {
+    assert(this.#kept !== undefined, 'only the last head of a write keeps receipts');
+    for (const receipt of this.#kept)
+      if (receipt.untilMs >= removableBeforeMs(this.#parts, receipt.id)) this.#putReceipt(receipt);
+    this.#kept = NO_RECEIPTS;
+  }
+
+  #putReceipt(receipt: Receipt): void {
+    const { filter } = this.#parts;
+    const key = stateKey(STATE_KIND.receipt, this.#lane.address, receipt.id);
+    const isNew = filter.isAbsent(receipt.id);
+    this.operations.push({ type: 'put', key, value: encodeReceipt(key, receipt), isNew });
+    filter.noteWritten(receipt.id);
+  }
+}
