@@ -32,6 +32,24 @@ export function namespaceOf(record: number): 'kept' | 'doomed' {
   return record % 4 === 0 ? 'kept' : 'doomed';
 }
 
+/**
+ * Deletes what is left, up to the first refusal. One delete goes ahead, because refused crowds would
+ * empty the client's retry budget, and it would then send only ten a second to a node that has room.
+ */
+export async function deleteUntilRefused<Key>(
+  left: Set<Key>,
+  hadRoomFor: (key: Key) => Promise<boolean>,
+): Promise<void> {
+  let hasRoom = true;
+  const remove = async (key: Key): Promise<void> => {
+    if (hasRoom && (await hadRoomFor(key))) left.delete(key);
+    else hasRoom = false;
+  };
+  const [first] = left;
+  if (first !== undefined) await remove(first);
+  if (first !== undefined && !left.has(first)) await eachAtOnce([...left], AT_ONCE, remove);
+}
+
 /** The node `n1`, whose data directory is a folder of the stage or lies on a small disk. */
 export class FullNode {
   readonly stage: Stage;

@@ -8,7 +8,7 @@ import { eachAtOnce } from '../../../src/stdx/at-once.js';
 import { nodeArguments, readyFile, whenReady, type RealNode } from '../processes/real-node.js';
 import { SmallDisk } from '../processes/small-disk.js';
 import { Stage } from '../processes/stage.js';
-import { PATIENCE } from './full-node.js';
+import { deleteUntilRefused, PATIENCE } from './full-node.js';
 
 const AT_ONCE = 256;
 /** A disk is full for good once it has refused this many rounds in a row, which take a poll each. */
@@ -89,11 +89,7 @@ export class SmallCluster {
   async deleteHalf(): Promise<void> {
     const left = new Set(this.keys.splice(0, this.keys.length / 2));
     const round = async (): Promise<number> => {
-      let hasRoom = true;
-      await eachAtOnce([...left], AT_ONCE, async (key) => {
-        if (hasRoom && (await hadRoom(this.client.delete(key)))) left.delete(key);
-        else hasRoom = false;
-      });
+      await deleteUntilRefused(left, (key) => hadRoom(this.client.delete(key)));
       return left.size;
     };
     await expect.poll(round, PATIENCE).toBe(0);

@@ -4,7 +4,14 @@ import { KvError } from '../../../src/core/errors.js';
 import { startNode } from '../processes/real-node.js';
 import { SmallDisk } from '../processes/small-disk.js';
 import { Stage } from '../processes/stage.js';
-import { FullNode, MIB, namespaceOf, PATIENCE, type Shape } from './full-node.js';
+import {
+  deleteUntilRefused,
+  FullNode,
+  MIB,
+  namespaceOf,
+  PATIENCE,
+  type Shape,
+} from './full-node.js';
 
 const DISK_BYTES = { full: 128 * MIB, roomy: 4096 * MIB };
 /** The reserve of that disk is 24 MiB, and writes resume at 30. */
@@ -48,13 +55,7 @@ export const WAYS = {
       const left = new Set<number>();
       await node.forEach('doomed', async (record) => left.add(record));
       await until(node, async () => {
-        // After a refusal, the operator waits before going on.
-        let hasRoom = true;
-        await node.forEach('doomed', async (record) => {
-          if (!hasRoom || !left.has(record)) return;
-          if (await unlessFull(node.delete(record))) left.delete(record);
-          else hasRoom = false;
-        });
+        await deleteUntilRefused(left, (record) => unlessFull(node.delete(record)));
         if (left.size > 0 && hasLargeTombstones(node)) await purge(node);
         return left.size === 0;
       });
