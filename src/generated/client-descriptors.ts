@@ -2778,12 +2778,14 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"rebuilt","number":12,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":1,"jsonName":"rebuilt","proto3Optional":true},
             {"name":"saved_bytes","number":13,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":2,"jsonName":"savedBytes","proto3Optional":true},
             {"name":"serial_bytes","number":14,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":3,"jsonName":"serialBytes","proto3Optional":true},
+            {"name":"table_bytes","number":15,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":4,"jsonName":"tableBytes","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_migration"},
             {"name":"_rebuilt"},
             {"name":"_saved_bytes"},
             {"name":"_serial_bytes"},
+            {"name":"_table_bytes"},
           ],
         },
         {

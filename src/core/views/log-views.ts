@@ -16,6 +16,8 @@ export interface LogFigures {
    * Absent if there is none.
    */
   readonly serialBytes?: number | undefined;
+  /** The size of the index's tables. Absent if the node does not report it. */
+  readonly tableBytes?: number | undefined;
   /** Bytes written, including moved records. */
   readonly writtenBytes: number;
   /** Key and value bytes written to the index for those records. */

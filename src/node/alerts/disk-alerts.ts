@@ -52,8 +52,9 @@ function spaceAlerts(report: NodeReport): readonly AlertView[] {
 /** Garbage counts as room, because the collector frees it as the disk fills. */
 function lowAlerts(report: NodeReport, roomBytes: number): readonly AlertView[] {
   const { name: node, log, loadBytes, diskReserveBytes = 0 } = report;
-  const liveBytes = log?.neededBytes ?? loadBytes;
-  const spareBytes = roomBytes + (log?.bytes ?? liveBytes) - liveBytes;
+  // Small values are in the index too, which then takes as much space as the log.
+  const liveBytes = log === undefined ? loadBytes : log.neededBytes + (log.tableBytes ?? 0);
+  const spareBytes = roomBytes + (log === undefined ? 0 : log.bytes - log.neededBytes);
   // Other programs can fill the disk of a small store.
   const minBytes = Math.min(diskReserveBytes, STORE_LIMITS.diskReserveBytes);
   if (spareBytes >= minBytes && liveBytes <= (liveBytes + spareBytes) * LOW_SHARE) return [];

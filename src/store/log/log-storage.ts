@@ -198,6 +198,7 @@ export class LogStorage extends LogReads implements RecordStorage, LogUpkeep {
       bytes,
       neededBytes: Math.max(0, liveBytes),
       savedBytes: this.#parts.compression.savedBytes,
+      tableBytes: this.levelBytes().reduce((sum, level) => sum + level, 0),
       serialBytes: this.#commits.serialState.bytes,
       writtenBytes: log.writtenBytes,
       indexedBytes: this.#commits.indexedBytes,
@@ -263,7 +264,7 @@ export class LogStorage extends LogReads implements RecordStorage, LogUpkeep {
   }
 
   excessBytes(): number {
-    return this.#collector.excessBytes;
+    return this.#collector.pressure.excessBytes;
   }
 
   room(): LogRoom {

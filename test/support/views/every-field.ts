@@ -95,6 +95,7 @@ const report: NodeReport = {
   log: {
     ...{ segments: 41, bytes: 9_000_000_000, neededBytes: 7_000_000_000, savedBytes: 6_000 },
     serialBytes: 5_000_000,
+    tableBytes: 60_000_000,
     ...{ writtenBytes: 8_000_000_000, indexedBytes: 1_000_000, movedBytes: 2_000_000 },
     ...{ freedSegments: 12, freedBytes: 3_000_000, stuckSegments: 2, stuckBytes: 4_000_000 },
     ...{ migration: { leftBytes: 5_000_000, waitsFor: 'space' }, rebuilt: 'a table was missing' },

@@ -1399,7 +1399,11 @@ export interface ValueLog {
    * The space of the receipts and other Paxos state of serial namespaces, in the log and the index.
    * Absent if there is none.
    */
-  readonly serialBytes?: number | undefined;
+  readonly serialBytes?:
+    | number
+    | undefined;
+  /** The size of the index's tables. Absent if the node does not report it. */
+  readonly tableBytes?: number | undefined;
 }
 
 /** Progress in moving values of data format 1 into the log. */
@@ -12224,6 +12228,7 @@ function createBaseValueLog(): ValueLog {
     rebuilt: undefined,
     savedBytes: undefined,
     serialBytes: undefined,
+    tableBytes: undefined,
   };
 }
 
@@ -12270,6 +12275,9 @@ export const ValueLog: MessageFns<ValueLog> = {
     }
     if (message.serialBytes !== undefined) {
       writer.uint32(112).uint64(message.serialBytes);
+    }
+    if (message.tableBytes !== undefined) {
+      writer.uint32(120).uint64(message.tableBytes);
     }
     return writer;
   },
@@ -12397,6 +12405,14 @@ export const ValueLog: MessageFns<ValueLog> = {
             }
 
             message.serialBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 15: {
+            if (tag !== 120) {
+              break;
+            }
+
+            message.tableBytes = longToNumber(reader.uint64());
             continue;
           }
         }

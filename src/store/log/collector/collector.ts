@@ -94,11 +94,11 @@ const COPIES = { batch: 2, queued: 8 };
 export class Collector {
   /** The sweep has replaced the values that expired before this time. */
   sweptMs = 0;
+  readonly pressure: GarbagePressure;
   readonly #parts: CollectorParts;
   readonly #tasks: TaskGroup;
   readonly #figures = { freedSegments: 0, movedBytes: 0, freedBytes: 0 };
   readonly #reclaims = new Map<Reclaim, Deferred<void>>();
-  readonly #pressure: GarbagePressure;
   readonly #index: IndexCompaction;
   readonly #throttle: WriteThrottle;
   readonly #pacer: Pacer;
@@ -115,14 +115,14 @@ export class Collector {
     const { env, limits } = parts;
     this.#parts = parts;
     this.#tasks = new TaskGroup(env.clock);
-    this.#pressure = new GarbagePressure(parts);
+    this.pressure = new GarbagePressure(parts);
     this.#index = new IndexCompaction(parts);
     this.#pacer = new Pacer(env, () => this.#pace());
     this.#throttle = new WriteThrottle(env.clock, CREDIT_STEPS * limits.moveBytes);
   }
 
   get figures(): CollectorFigures {
-    const stuck = this.#pressure.stuckSegments();
+    const stuck = this.pressure.stuckSegments();
     const stuckBytes = stuck.reduce((sum, { bytes }) => sum + bytes, 0);
     return { stuckSegments: stuck.length, stuckBytes, ...this.#figures };
   }
@@ -130,10 +130,6 @@ export class Collector {
   /** The size at which a batch should end, so that its wait for the collector stays short. */
   get batchBytes(): number {
     return this.#isThrottling ? this.#throttle.batchBytes : Infinity;
-  }
-
-  get excessBytes(): number {
-    return this.#pressure.excessBytes;
   }
 
   get room(): LogRoom {
@@ -151,7 +147,7 @@ export class Collector {
 
   /** Call for each record key that a frame changes, with its `cacheHash` and previous location. */
   changed(key: Uint8Array, hash: number, before: KnownPlace): void {
-    if (before === 'none' && isReceiptKey(key)) this.#pressure.allowance.noteReceipt();
+    if (before === 'none' && isReceiptKey(key)) this.pressure.allowance.noteReceipt();
     this.#evacuation?.changed(key, hash, before);
   }
 
@@ -160,7 +156,7 @@ export class Collector {
     if (this.#sleeping === undefined) return;
     const { env, table } = this.#parts;
     const { garbageBytes, logBytes, ms } = this.#wakeAt;
-    const hasGrown = this.#pressure.garbageBytes >= garbageBytes || table.totals.bytes >= logBytes;
+    const hasGrown = this.pressure.garbageBytes >= garbageBytes || table.totals.bytes >= logBytes;
     if (hasGrown || env.clock.monotonicMs() >= ms) this.#sleeping.resolve();
   }
 
@@ -184,7 +180,7 @@ export class Collector {
   admit(upkeepBytes: number, bytes: number, churnBytes: number): Promise<void> | undefined {
     this.#parts.account.work.takenBytes += COPIES.batch * upkeepBytes;
     if (!this.#isThrottling || bytes === 0) return undefined;
-    const { shortage, ratio } = this.#pressure;
+    const { shortage, ratio } = this.pressure;
     return this.#throttle.admit(bytes, shortage, ratio === 1 ? churnBytes : 0);
   }
 
@@ -222,7 +218,7 @@ export class Collector {
   async #measure(): Promise<Snapshot> {
     const { env, account, table, log, limits, removals, gapBefore } = this.#parts;
     await account.measure();
-    const pinned = await this.#pressure.measured(env.clock.monotonicMs());
+    const pinned = await this.pressure.measured(env.clock.monotonicMs());
     account.work.isPinned = pinned.below > 0;
     const space = account.snapshot();
     if (!isBelow(space, 'resume')) this.#index.reset();
@@ -230,8 +226,8 @@ export class Collector {
     return {
       space,
       segments: table.all(),
-      isPressed: this.#pressure.value > 0,
-      isCrowded: this.#pressure.isCrowded,
+      isPressed: this.pressure.value > 0,
+      isCrowded: this.pressure.isCrowded,
       pinned,
       overhead: { bytes: log.firstBytes, share: this.#headShare },
       removals: { bytes: table.totals.removalBytes, maxBytes: maxRemovalBytes },
@@ -239,7 +235,7 @@ export class Collector {
       cleanup: removals.isUnderWay ? undefined : removals.garbage.nextCleanup(),
       reclaims: [...this.#reclaims.keys()],
       gapBefore: gapBefore(),
-      isStuck: (segment) => this.#pressure.isStuck(segment),
+      isStuck: (segment) => this.pressure.isStuck(segment),
       index: this.#index.state,
       previous: this.#turn,
     };
@@ -286,7 +282,7 @@ export class Collector {
     const unmeasuredBytes = Math.max(limits.moveBytes, roomBytes * UNMEASURED_SHARE);
     this.#passTurn();
     this.#wakeAt = {
-      garbageBytes: this.#pressure.garbageBytes + limits.segmentBytes.min,
+      garbageBytes: this.pressure.garbageBytes + limits.segmentBytes.min,
       logBytes: table.totals.bytes + unmeasuredBytes,
       ms: env.clock.monotonicMs() + RETRY_MS,
     };
@@ -316,10 +312,10 @@ export class Collector {
   async #convert(reclaim: Reclaim, snapshot: Snapshot): Promise<void> {
     const { table, holds, compression } = this.#parts;
     const victim = table.get(reclaim.below);
-    if (victim !== undefined && !this.#pressure.isStuck(victim)) {
+    if (victim !== undefined && !this.pressure.isStuck(victim)) {
       const isDue = await this.#write(findUnconverted(this.#scanOf(victim), compression), 0);
       // While a backup keeps the old file, even compression takes space.
-      const mayGrow = victim.liveBytes <= this.#pressure.growthBytes;
+      const mayGrow = victim.liveBytes <= this.pressure.growthBytes;
       const hasRoom =
         fits(snapshot, victim) && (mayGrow || (await holds.pinnedBelow([victim])) === 0);
       if (isDue === true && (!hasRoom || (await this.#collect(victim))?.hasUnconverted === true))
@@ -353,7 +349,7 @@ export class Collector {
       await this.#drop(victim, hasGap);
       account.repay(UPKEEP_SHARE * garbageBytes);
     } else if (corruptKeys.length > 0) {
-      this.#pressure.markStuck(victim);
+      this.pressure.markStuck(victim);
       for (const key of corruptKeys) this.#parts.onCorrupt(key);
     } else
       this.#parts.onIndexDamage(`The index does not match segment ${victim.number} of the log`);
@@ -367,7 +363,7 @@ export class Collector {
       ...this.#scanOf(victim),
       bitmaps: this.#bitmaps,
       sweptMs: this.sweptMs,
-      growthBytes: this.#pressure.growthBytes - victim.liveBytes,
+      growthBytes: this.pressure.growthBytes - victim.liveBytes,
       oldest: table.all()[0]!.number,
       gapBefore: gapBefore(),
     });
@@ -396,7 +392,6 @@ export class Collector {
       });
     }
     await write({ moves: [], operations });
-    this.#pressure.collected(victim);
     await keyFiles.remove(number);
     await holds.remove(victim);
     this.#figures.freedSegments += 1;
@@ -433,7 +428,7 @@ export class Collector {
       this.#throttle.addCredit(scannedBytes * creditPerByte);
       // Queued steps would share a frame, which a client's write then waits for.
       await settleDownTo(this.#pacer.isYielding ? 0 : WRITES_AT_ONCE - 1);
-      const duty = Math.max(this.#pressure.value, this.#leastDuty());
+      const duty = Math.max(this.pressure.value, this.#leastDuty());
       const restMs = (env.clock.monotonicMs() - start.atMs) * (1 / duty - 1);
       const minMs = duty < 1 ? Math.max(1, restMs) : 0;
       await this.#pacer.rest({ sizeBytes: 0, start, minMs }, this.#tasks.signal);
@@ -453,7 +448,7 @@ export class Collector {
   #pace(): Pace {
     const { stepDivisor, urgent } = PACE.collector;
     const { work } = this.#turn === 'clean' ? PACE.cleanup : PACE.collector;
-    const urgency = this.#pressure.value / urgent;
+    const urgency = this.pressure.value / urgent;
     return { work, stepDivisor, urgency, ignoresClients: urgency >= 1 };
   }
 }

@@ -107,6 +107,7 @@ export class GarbagePressure {
     const { account, holds, table, log, limits, removals } = this.#parts;
     const space = account.snapshot();
     const roomBytes = roomOf(space);
+    for (const number of this.#stuck.keys()) if (!table.get(number)) this.#stuck.delete(number);
     this.allowance.update(nowMs, space.freeBytes);
     this.#spareBytes = roomBytes + this.garbageBytes + this.#pinnedBytes;
     log.fitInto(this.#spareBytes);
@@ -125,10 +126,6 @@ export class GarbagePressure {
 
   markStuck({ number, liveBytes }: Segment): void {
     this.#stuck.set(number, liveBytes);
-  }
-
-  collected({ number }: Segment): void {
-    this.#stuck.delete(number);
   }
 
   isStuck({ number, liveBytes }: Segment): boolean {
