@@ -27,6 +27,16 @@ export class ChurnMap<K, V> {
     this.#deletions = 0;
   }
 
+  /** Iterates without a copy. The loop may delete the current entry. */
+  [Symbol.iterator](): Iterator<[K, V]> {
+    return this.#map.entries();
+  }
+
+  /** Returns a snapshot of the keys. */
+  keys(): K[] {
+    return [...this.#map.keys()];
+  }
+
   /** Returns a snapshot, in insertion order. */
   entries(): [K, V][] {
     return [...this.#map];

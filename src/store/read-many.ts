@@ -1,7 +1,8 @@
 import { decodeRecord, decodeRecordHead, type DecodedHead } from '../core/version/record-codec.js';
 import type { StoredRecord } from '../core/version/record.js';
-import type { Storage, ValueHead } from '../env/storage.js';
+import type { RecordStorage, Storage, ValueHead } from '../env/storage.js';
 import { StoreDamage } from '../env/store-damage.js';
+import { whenReady, type Eventually } from '../stdx/eventually.js';
 
 /**
  * A storage read result: the value or head, undefined if absent, or `unreadable` for a bad block.
@@ -26,6 +27,18 @@ export async function readMany(
       copies.push(await storage.getMany([key]).then(([copy]) => copy, unreadable));
     return copies;
   }
+}
+
+/** Reads one key. With `forWrite`, the storage remembers its place, which saves the write a lookup. */
+export function readOne(
+  storage: Pick<RecordStorage, 'get' | 'getHead'>,
+  key: Uint8Array,
+  forWrite: boolean,
+): Eventually<Raw<Uint8Array>> {
+  const value = whenReady(storage.getHead(key, forWrite), (head) =>
+    head === undefined || head.bytes.length === head.length ? head?.bytes : storage.get(key),
+  );
+  return value instanceof Promise ? value.catch(unreadable) : value;
 }
 
 /** Turns the damage that a read met into its result, and rethrows any other error. */

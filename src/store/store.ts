@@ -39,7 +39,7 @@ import {
 import { QUEUE_OVERHEAD, queuedBytesOf } from './mutation-queue.js';
 import { readOpenedShard, type OpenedShard, type StoreParts } from './opened-shard.js';
 import type { PurgeWatermarks } from './purge-watermarks.js';
-import { readMany, unreadable, type Raw } from './read-many.js';
+import { readMany, readOne, type Raw } from './read-many.js';
 import type { RecordBytes } from './record-bytes.js';
 import { RecordCache } from './record-cache.js';
 import { SequenceMarkers } from './sequence-markers.js';
@@ -391,11 +391,9 @@ export class Store {
   }
 
   /** Like `readSystem` for one key, but answers at once if it needs no disk. It rejects, and does not throw. */
-  readSystemKey(key: Uint8Array): Eventually<Raw<Uint8Array>> {
+  readSystemKey(key: Uint8Array, forWrite = false): Eventually<Raw<Uint8Array>> {
     const error = this.#refusal();
-    if (error !== undefined) return Promise.reject(error);
-    const value = this.#storage.get(key);
-    return value instanceof Promise ? value.catch(unreadable) : value;
+    return error === undefined ? readOne(this.#storage, key, forWrite) : Promise.reject(error);
   }
 
   /** Iterates in key order over a snapshot taken at the call, which excludes in-flight writes. */

@@ -123,7 +123,7 @@ export class Acceptor {
     }
     // Only an inspection neither needs nor replaces the receipts that the head keeps.
     const isLoaded = request.kind === 'inspect' ? lane.isLoaded : lane.kept !== undefined;
-    const load = isLoaded ? undefined : () => this.load(lane);
+    const load = isLoaded ? undefined : () => this.load(lane, request.kind !== 'inspect');
     const reading = readStep(this.#parts, { address: lane.address, load }, request);
     if (!(reading instanceof Promise)) this.#carryOut(this.#decide(lane, request, reading), done);
     else
@@ -133,9 +133,9 @@ export class Acceptor {
   }
 
   /** Reads a lane's head from the store. */
-  load(lane: Lane): Eventually<Head | undefined> {
+  load(lane: Lane, forWrite = false): Eventually<Head | undefined> {
     const key = stateKey(STATE_KIND.head, lane.address);
-    return whenReady(this.#parts.state.get(key), (value) => {
+    return whenReady(this.#parts.state.get(key, forWrite), (value) => {
       const head = value instanceof Uint8Array ? decodeHead(key, value) : undefined;
       lane.head = head && { ballot: head.ballot, version: head.version };
       lane.kept = head === undefined ? NO_RECEIPTS : keptBy(head);

@@ -10,6 +10,7 @@ import {
 import type { PartitionAddress } from '../../core/serial/state-format.js';
 import type { Version } from '../../core/version/version.js';
 import { byteText } from '../../stdx/byte-text.js';
+import { ChurnMap } from '../../stdx/churn-map.js';
 import type { DecidedRecord } from '../../store/api/access.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
 
@@ -20,6 +21,7 @@ export function nameOf({ namespace, partition }: Omit<PartitionAddress, 'token'>
 
 /** One partition on a replica. Requests take turns, so none overtakes an unsynced accept. */
 export class Lane implements AcceptorState {
+  readonly name: string;
   readonly address: PartitionAddress;
   promised: Version;
   /** The last promised ballot that only deletes or shrinks values, and so may use the disk reserve. */
@@ -41,7 +43,8 @@ export class Lane implements AcceptorState {
   #isBusy = false;
   #waiting: (() => void)[] | undefined;
 
-  constructor(address: PartitionAddress, promised: Version) {
+  constructor(name: string, address: PartitionAddress, promised: Version) {
+    this.name = name;
     this.address = address;
     this.promised = promised;
   }
@@ -93,8 +96,8 @@ export class Lane implements AcceptorState {
 
 /** A replica's lanes: all that are busy or unsettled, and a cache of the others. */
 export class Lanes {
-  readonly #lanes = new Map<string, Lane>();
-  readonly #unsettled = new Map<Lane, number>();
+  readonly #lanes = new ChurnMap<string, Lane>();
+  readonly #unsettled = new ChurnMap<Lane, number>();
   /**
    * The highest promise that an evicted lane held only in memory. Every new lane starts with it, so
    * eviction breaks no promise.
@@ -104,7 +107,7 @@ export class Lanes {
   #openBytes = 0;
 
   /** The lanes with an open proposal or damaged state, and since when, in monotonic time. */
-  get unsettled(): ReadonlyMap<Lane, number> {
+  get unsettled(): Pick<ChurnMap<Lane, number>, 'size' | 'get' | 'keys'> {
     return this.#unsettled;
   }
 
@@ -124,7 +127,11 @@ export class Lanes {
     if (this.#lanes.size >= this.#evictAt) this.#evict();
     const { namespace, token, partition } = address;
     // The partition may be a view that keeps a whole frame alive.
-    lane = new Lane({ namespace, token, partition: new Uint8Array(partition) }, this.#evicted);
+    lane = new Lane(
+      name,
+      { namespace, token, partition: new Uint8Array(partition) },
+      this.#evicted,
+    );
     this.#lanes.set(name, lane);
     return lane;
   }
@@ -140,6 +147,20 @@ export class Lanes {
     if (head !== undefined && !isAbove(lane.promised, head.ballot)) lane.promised = head.ballot;
     if (open === undefined && lane.damagedBelow === undefined) this.#unsettled.delete(lane);
     else this.#unsettled.set(lane, nowMs);
+  }
+
+  /**
+   * Ends a turn. The lane goes if its next write has to read the head anyway. A key that is written
+   * once then leaves nothing for a full garbage collection.
+   */
+  leave(lane: Lane): void {
+    lane.leave();
+    const isSpent = lane.isLoaded && lane.kept === undefined && lane.promised === lane.head?.ballot;
+    if (isSpent && !lane.isDropped && this.#isIdle(lane)) this.#lanes.delete(lane.name);
+  }
+
+  #isIdle(lane: Lane): boolean {
+    return !lane.isBusy && this.#unsettled.get(lane) === undefined;
   }
 
   /**
@@ -160,7 +181,7 @@ export class Lanes {
     const step = SERIAL_LIMITS.lanes / 16;
     for (const [name, lane] of this.#lanes) {
       if (this.#lanes.size <= SERIAL_LIMITS.lanes - step) break;
-      if (lane.isBusy || this.#unsettled.has(lane)) continue;
+      if (!this.#isIdle(lane)) continue;
       if (isAbove(lane.promised, lane.head?.ballot))
         this.#evicted = higherOf(lane.promised, this.#evicted);
       this.#lanes.delete(name);

@@ -166,7 +166,7 @@ export class SerialReplica {
   /** Answers a step that holds its lane's turn. */
   #answerInTurn(lane: Lane, step: Step, refused: KvError | undefined): void {
     const leave: OnReply = (body) => {
-      lane.leave();
+      this.#parts.lanes.leave(lane);
       step.done(body);
     };
     const refusal = refused ?? this.#refusalOf(lane.address, step);

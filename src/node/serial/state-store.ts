@@ -35,8 +35,8 @@ export class StateStore {
   }
 
   /** Reads a state key. It rejects, and does not throw. */
-  get(key: Uint8Array): Eventually<Raw<Uint8Array>> {
-    return this.#store.readSystemKey(key);
+  get(key: Uint8Array, forWrite = false): Eventually<Raw<Uint8Array>> {
+    return this.#store.readSystemKey(key, forWrite);
   }
 
   /** Reads a record, or only its version. Starts healing a corrupt one. */
