@@ -1,3 +1,5 @@
+// The global `performance` loads at its first use, and stays undefined if a timeout interrupts that.
+import { performance } from 'node:perf_hooks';
 import { createContext, Script } from 'node:vm';
 import { assert } from '../../stdx/assert.js';
 import { FifoQueue } from '../../stdx/fifo-queue.js';

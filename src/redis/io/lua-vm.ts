@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import { performance } from 'node:perf_hooks';
 import { assert } from '../../stdx/assert.js';
 import type { StopReason } from '../scripts/script-runner.js';
 import { decodeBulk, encodeArgs } from './lua-codec.js';

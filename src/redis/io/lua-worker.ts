@@ -1,3 +1,4 @@
+import { performance } from 'node:perf_hooks';
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads';
 import { assert } from '../../stdx/assert.js';
 import { LuaShifts, type LuaRequest } from './lua-shifts.js';
