@@ -93,7 +93,7 @@ export class SimCluster {
     dc: 'dc1',
   });
   /** Settings for the cluster that `boot` creates. */
-  settings: ClusterSettings = { ...DEFAULT_SETTINGS, finishedFormat: FINISHED_FORMAT };
+  settings: ClusterSettings = DEFAULT_SETTINGS;
   /** The machines that start with `--accept-rollback`, until their node is up. */
   readonly acceptingRollback = new Set<string>();
   /** How often the files of each machine's data directory were replaced by a copy. */
@@ -165,6 +165,11 @@ export class SimCluster {
     const run = this.#runs.get(name);
     assert(run?.isUp() === true, `${name} is not up`);
     return run;
+  }
+
+  /** Lets the cluster begin in the newest format. Call it before the boot. */
+  finishUpgrade(): void {
+    this.settings = { ...this.settings, finishedFormat: FINISHED_FORMAT };
   }
 
   /** The run of a node that is up or starting, or undefined if it has no process. */

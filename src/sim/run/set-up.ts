@@ -1,4 +1,3 @@
-import { FINISHED_FORMAT } from '../../core/features.js';
 import { purgePolicyOf } from '../../core/repair/purge-policy.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { ClusterSettings } from '../../core/settings.js';
@@ -28,8 +27,9 @@ export function clusterOf(scheduler: Scheduler, options: SimOptions): SimCluster
     ...(options.fullDisks === true && { diskReserveBytes: DRILL_RESERVE_BYTES }),
   };
   cluster.settings = settingsOf(chanceOf(seed, 'settings'), graceMs);
-  // The other seeds run as in an upgrade that is not finished.
-  if (seed % 7 !== 6) cluster.settings = { ...cluster.settings, finishedFormat: FINISHED_FORMAT };
+  // Format 12 concerns only Paxos. One seed in seven runs as in an upgrade that is not finished.
+  if ((options.mode === 'serial' || options.mode === 'redis') && seed % 7 !== 6)
+    cluster.finishUpgrade();
   if (options.churn === true) cluster.settings = withEarlyPurge(cluster.settings);
   // Without faults, the purge must not rely on the simulator's short repair cycle.
   if (options.churn === true && options.faults === 'none')

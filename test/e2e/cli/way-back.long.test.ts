@@ -72,7 +72,7 @@ it('a command says that it ends the way back before it does, and only then', asy
   expect(await kv(shorter)).toMatchObject({ code: 6 });
   const unfinished = await stage.command(['cluster', 'upgrade', '-e', n1.ready.listen]);
   expect(unfinished.stdout).toContain('kv cluster upgrade --finish');
-  const finished = { result: { formatInUse: 11, ...downgrade('0.8.0', 'no') } };
+  const finished = { result: { formatInUse: 12, ...downgrade('0.9.0', 'no') } };
   for (const warnings of [[{ code: 'KV_NO_WAY_BACK' }], []])
     expect((await kv('cluster upgrade --finish')).document).toMatchObject({
       warnings,

@@ -387,7 +387,7 @@ describe('an upgraded cluster', () => {
     expect(cluster.view('n1').metadata.minFormat).toBeLessThanOrEqual(10);
     await expect(alter('default', { graceMs: 60_000 })).rejects.toMatchObject(REFUSED);
     await set({}, true);
-    expect(cluster.view('n1').metadata.minFormat).toBe(11);
+    expect(cluster.view('n1').metadata.minFormat).toBe(12);
     await putExpiring('after');
     await untilPurged('after', 60_000 + BOUND_MS);
     await cluster.run(admin().repair({ action: 'start', scope: {} }));

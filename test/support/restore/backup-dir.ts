@@ -82,6 +82,7 @@ export async function loggedCluster(
 ): Promise<ChangingCluster> {
   const cluster = new ChangingCluster(new Scheduler(eachTurn), seed);
   cluster.observer = LOG_FINDER;
+  cluster.finishUpgrade();
   cluster.startOptions = { vnodes: 2, repairCycleMs: graceMs || 3_600_000 };
   cluster.locationOf = (host) => ({ host, rack: 'rack1', dc });
   if (graceMs > 0) cluster.settings = { ...cluster.settings, graceMs, hintWindowMs: graceMs };

@@ -5,7 +5,6 @@ import { namespaceNamed } from '../../../src/core/metadata/namespaces.js';
 import type { ClientRequest, ClientResult } from '../../../src/core/operations.js';
 import type { KeyValue } from '../../../src/core/serial/serial-messages.js';
 import { STATE_KEYS, STATE_KIND } from '../../../src/core/serial/state-format.js';
-import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
 import type { Version } from '../../../src/core/version/version.js';
 import type { PeerLink } from '../../../src/env/transport.js';
 import { eachTurn } from '../../../src/host/turn.js';
@@ -80,7 +79,7 @@ export class SerialCluster extends BootedCluster {
   } = {}): Promise<SerialCluster> {
     const stage = new SerialCluster(new Scheduler(eachTurn), 1);
     stage.startOptions = { vnodes: 4, repairCycleMs: graceMs ?? 3_600_000 };
-    if (isUpgrading) stage.settings = DEFAULT_SETTINGS;
+    if (!isUpgrading) stage.finishUpgrade();
     if (graceMs !== undefined)
       stage.settings = { ...stage.settings, graceMs, hintWindowMs: graceMs };
     stage.locationOf = (host) => ({
