@@ -32,6 +32,9 @@ export interface Enclosure {
   readonly offset: number;
 }
 
+/** The values that expired before some time, or the receipts of the ids that were generated before it. */
+export type SweptKind = 'values' | 'receipts';
+
 /** Identifies a cleanup: that of all unowned ranges, or that of a dropped namespace, by its id. */
 export type RemovalGroup = 'unowned' | number;
 
@@ -298,8 +301,8 @@ export interface LogRoom {
 /** Maintenance operations on a record log. */
 export interface LogUpkeep {
   removals(): LogRemovals;
-  /** Says that the values which expired before this time are garbage. It only saves lookups, so it may be wrong. */
-  noteSwept(beforeMs: number): void;
+  /** Says what a sweep has made garbage. It only saves lookups, so it may be wrong. */
+  noteSwept(kind: SweptKind, beforeMs: number): void;
   /**
    * Collects the existing garbage. Resolves early if the signal aborts.
    * @throws KvError KV_STORE_FAILED

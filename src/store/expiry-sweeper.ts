@@ -136,7 +136,7 @@ export class Sweeper {
       else this.#pace.advance(page.isHeldUp ? 0 : page.entries);
       if (longestMs > 0) this.#countWritesLike(longestMs);
       if (page.sizeBytes > 0) this.#parts.expiry?.observe(page.newestMs ?? 0);
-      if (page.oldestMs !== undefined) this.#parts.recordLog?.noteSwept(page.oldestMs);
+      if (page.oldestMs !== undefined) this.#parts.recordLog?.noteSwept('values', page.oldestMs);
       this.#metrics.lag.set(this.#behindMs() / 1000);
       entries = this.#pageEntries();
       this.#cursor = page.next ?? this.#cursor;

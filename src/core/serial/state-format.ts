@@ -1,4 +1,4 @@
-import { readU32be, writeU32be } from '../../stdx/bytes.js';
+import { readU16be, readU32be, readU48be, writeU32be } from '../../stdx/bytes.js';
 import { crc32c } from '../../stdx/crc32c.js';
 import { transientBytes } from '../../stdx/transient-bytes.js';
 import { FieldWriter, readFields, type FieldReader } from '../fields.js';
@@ -43,6 +43,13 @@ export function isReceiptKey(key: Uint8Array): boolean {
   return key[0] === STATE_PREFIX && key[1] === STATE_KIND.receipt;
 }
 
+/** Returns the time of the id that ends a receipt's key, or undefined for a user's id. */
+export function generatedIdMs(key: Uint8Array): number | undefined {
+  const idAt = PARTITION_AT + readU16be(key, PARTITION_AT - 2);
+  return key[idAt] === 0 ? readU48be(key, idAt + 1) : undefined;
+}
+
+const PARTITION_AT = 12;
 const FORMAT = 1;
 /** The format of a head with `keepsReceipts`. */
 const KEEPING_FORMAT = 2;

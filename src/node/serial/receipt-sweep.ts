@@ -1,3 +1,4 @@
+import { ballotAt } from '../../core/serial/paxos-rules.js';
 import type { KeyValue } from '../../core/serial/serial-messages.js';
 import {
   decodeReceipt,
@@ -13,7 +14,7 @@ import type { HlcService } from '../../core/version/hlc.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { nameOf } from './lanes.js';
 import { putReceipt, type RangeStateParts } from './range-state.js';
-import { damagedReceipt, isUserId, removableBeforeMs } from './receipts.js';
+import { damagedReceipt, encodeId, isUserId, removableBeforeMs } from './receipts.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
 
 export interface ReceiptSweepParts extends RangeStateParts {
@@ -35,12 +36,15 @@ const VISITS_PER_WRITE = 4;
 
 /** One pass over the receipts. It removes the expired ones, and marks the corrupt ones. */
 export class ReceiptSweep {
+  /** The whole pass leaves no receipt of an id that was generated before this time. */
+  readonly sweptBeforeMs: number;
   readonly #parts: ReceiptSweepParts;
   #written: number;
 
   constructor(parts: ReceiptSweepParts) {
     this.#parts = parts;
     this.#written = parts.filter.written;
+    this.sweptBeforeMs = removableBeforeMs(parts, encodeId(ballotAt(0))) - SERIAL_LIMITS.retryMs;
   }
 
   /**

@@ -84,6 +84,10 @@ export class StateStore {
     return outcome.kind === 'written';
   }
 
+  noteReceiptsSwept(beforeMs: number): void {
+    this.#store.engine.logUpkeep().noteSwept('receipts', beforeMs);
+  }
+
   /** Like `write`, but calls `done` exactly once, possibly before it returns. */
   submit(write: SystemWrite, done: (error: KvError | undefined) => void): void {
     this.#store.writeSystem(write, (outcome) => {

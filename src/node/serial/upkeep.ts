@@ -91,7 +91,9 @@ export class Upkeep {
       pages: () => (count = sweep.nextPages()),
       step: (entries) => sweep.step(entries, (address, key) => this.#removeUnowned(address, key)),
     });
-    if (isComplete) this.#parts.filter.complete();
+    if (!isComplete) return;
+    this.#parts.filter.complete();
+    this.#parts.state.noteReceiptsSwept(sweep.sweptBeforeMs);
   }
 
   /** Heads go with the watermark, so their sweep comes as often as that rises. */

@@ -16,6 +16,7 @@ import type {
   SegmentHold,
   Storage,
   StorageFigures,
+  SweptKind,
 } from '../../env/storage.js';
 import { StoreDamage } from '../../env/store-damage.js';
 import { Deferred } from '../../stdx/deferred.js';
@@ -45,6 +46,7 @@ import { isDataKey, isRecordKey, isWholeValue } from './record-keys.js';
 import type { RecordLog } from './record-log.js';
 import { SegmentHolds, type PersistedHold } from './segment-holds.js';
 import type { Segment, SegmentTable } from './segment-table.js';
+import { SweptValues } from './swept-values.js';
 import { isWholeInLog } from './value-reader.js';
 
 export interface LogStorageParts {
@@ -76,6 +78,7 @@ export class LogStorage extends LogReads implements RecordStorage, LogUpkeep {
   readonly #holds: SegmentHolds;
   readonly #collector: Collector;
   readonly #migration: Migration;
+  readonly #swept = new SweptValues();
   readonly #indexDamage = new Deferred<string>();
   #onCorrupt: ((dataKey: Uint8Array) => void) | undefined;
 
@@ -108,6 +111,7 @@ export class LogStorage extends LogReads implements RecordStorage, LogUpkeep {
       indexedBytes,
       knownPlace: (key) => knownPlace(locating, key),
       holds: this.#holds,
+      swept: this.#swept,
       write,
       checkpointed: () => checkpoints.safeSegment,
       checkpoint: () => checkpoints.take(),
@@ -216,8 +220,8 @@ export class LogStorage extends LogReads implements RecordStorage, LogUpkeep {
     return this.#removals;
   }
 
-  noteSwept(beforeMs: number): void {
-    this.#collector.sweptMs = beforeMs;
+  noteSwept(kind: SweptKind, beforeMs: number): void {
+    this.#swept.note(kind, beforeMs);
   }
 
   async reclaim(signal: AbortSignal): Promise<void> {

@@ -46,7 +46,7 @@ it.each(NAMESPACE_MODES)('compaction and a restore follow the option in %s mode'
   await compact(origin);
   expect(ratioOf(origin)).toBeLessThan(0.2);
   expect(origin.at('n1').node.admin.describe().formats).toMatchObject({
-    metadataInUse: 8,
+    metadataInUse: 12,
     data: 3,
   });
   const backups = new BackupDir(origin);

@@ -74,7 +74,7 @@ it('the collector looks up no value that the sweep has passed', async () => {
 });
 
 it('the collector keeps an expired value that arrived after the sweep had passed', async () => {
-  under.store.engine.logUpkeep().noteSwept(2000);
+  under.store.engine.logUpkeep().noteSwept('values', 2000);
   const shape = { expiresAtMs: 1000, value: new Uint8Array(300) };
   await under.fill([1], KEYS, shape);
   await under.fill([1], KEYS - 10, { ms: 6, tombstone: true });

@@ -47,6 +47,7 @@ export interface CollectorParts extends GarbagePressureParts, IndexCompactionPar
   readonly holds: Pick<SegmentHolds, 'remove' | 'pinnedBelow'>;
   readonly knownPlace: EvacuationParts['knownPlace'];
   readonly compression: EvacuationParts['compression'];
+  readonly swept: EvacuationParts['swept'];
   readonly removals: RangeRemovals;
   readonly log: Pick<RecordLog, 'firstBytes' | 'fitInto'>;
   /** Recovery does not replay segments below this number. */
@@ -92,8 +93,6 @@ const COPIES = { batch: 2, queued: 8 };
  * does not need the store's writer. Upkeep waits for its turn, but the discards do not.
  */
 export class Collector {
-  /** The sweep has replaced the values that expired before this time. */
-  sweptMs = 0;
   readonly pressure: GarbagePressure;
   readonly #parts: CollectorParts;
   readonly #tasks: TaskGroup;
@@ -362,7 +361,6 @@ export class Collector {
       ...this.#parts,
       ...this.#scanOf(victim),
       bitmaps: this.#bitmaps,
-      sweptMs: this.sweptMs,
       growthBytes: this.pressure.growthBytes - victim.liveBytes,
       oldest: table.all()[0]!.number,
       gapBefore: gapBefore(),

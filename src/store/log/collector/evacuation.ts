@@ -1,4 +1,3 @@
-import { expiryOfRecord } from '../../../core/version/record-codec.js';
 import type { Storage } from '../../../env/storage.js';
 import { cacheHash } from '../../../stdx/byte-cache.js';
 import { copyBytes } from '../../../stdx/bytes.js';
@@ -8,7 +7,8 @@ import type { DroppedNamespaces } from '../dropped-namespaces.js';
 import { logBytesOf, type FrameOperation, type StoredValue } from '../frame.js';
 import { decodeIndexEntry, isSamePlace, plainLength, type Place } from '../index-entry.js';
 import type { KnownPlace } from '../place-cache.js';
-import { isDataKey, isWholeValue, keepsRemoval, RECORD_RANGES } from '../record-keys.js';
+import { isWholeValue, keepsRemoval, RECORD_RANGES } from '../record-keys.js';
+import type { SweptValues } from '../swept-values.js';
 import {
   pagesOf,
   STEP_ENTRIES,
@@ -62,8 +62,7 @@ export interface EvacuationParts extends SegmentScan {
   };
   /** The room for what decompression adds to the moved values. */
   readonly growthBytes: number;
-  /** The sweep has replaced the values that expired before this time. */
-  readonly sweptMs: number;
+  readonly swept: Pick<SweptValues, 'covers'>;
   /** Number of the oldest segment of the log. */
   readonly oldest: number;
   /** Segments below this number may have lost a frame. */
@@ -243,9 +242,8 @@ export class Evacuation {
 
   /** Swept values and removed ranges need no lookup, unless the count then disagrees. */
   #isLikelyDead(key: Uint8Array, place: Place): boolean {
-    const { removals, sweptMs } = this.#parts;
-    const expiresAtMs = isDataKey(key) ? place.head && expiryOfRecord(place.head) : undefined;
-    return (expiresAtMs ?? Infinity) < sweptMs || removals.isRemoved(key, place.segment);
+    const { removals, swept } = this.#parts;
+    return swept.covers(key, place) || removals.isRemoved(key, place.segment);
   }
 
   #isKnownDead(key: Uint8Array, place: Place): boolean {

@@ -1,8 +1,8 @@
 import type { LogLimits } from '../log-limits.js';
 
-/** The lifetime of most receipts, in steps. */
+/** The time until a sweep has removed a receipt, in steps. */
 const STEP_MS = 60_000;
-const STEPS = 10;
+const STEPS = 16;
 /** The allowance never exceeds this share of the free disk space. */
 const FREE_SHARE = 0.1;
 
