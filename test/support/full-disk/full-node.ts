@@ -1,6 +1,6 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { cpSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { expect } from 'vitest';
 import { KvClient } from '../../../src/client/client.js';
 import { GrpcClientTransport } from '../../../src/client/grpc/grpc-client-transport.js';
@@ -88,8 +88,8 @@ export class FullNode {
 
   /** Puts a copy of a stopped node's data directory on a disk. */
   static copy(from: Stage, disk: SmallDisk): void {
-    cpSync(join(from.dir, 'n1'), join(disk.outside, 'n1'), { recursive: true });
-    rmSync(join(disk.outside, 'n1', 'ballast'), { force: true });
+    const filter = (path: string): boolean => basename(path) !== 'ballast';
+    cpSync(join(from.dir, 'n1'), join(disk.outside, 'n1'), { recursive: true, filter });
   }
 
   static async start(stage: Stage, shape: Shape, disk: SmallDisk): Promise<FullNode> {
