@@ -194,10 +194,11 @@ export class DiskReserve {
     this.#isReclaiming = false;
   }
 
-  /** The collector may borrow up to half of the reserve without stopping writes. */
+  /** The collector and compactions may borrow up to half of the reserve without stopping writes. */
   #evaluate({ freeBytes, thresholds, borrowedBytes }: LogRoom, borrowedBefore: number): void {
     // It may have copied more, or deleted its segment, during the measurement.
-    const lent = Math.min(Math.max(borrowedBytes, borrowedBefore), this.#parts.reserveBytes / 2);
+    const borrowed = Math.max(borrowedBytes, borrowedBefore) + this.#settledBytes - freeBytes;
+    const lent = Math.min(borrowed > 0 ? borrowed : 0, this.#parts.reserveBytes / 2);
     if (!this.#isLow && freeBytes + lent < thresholds.write) {
       this.#isLow = true;
       this.#emitEvent('bad', this.fullness()?.message ?? '');

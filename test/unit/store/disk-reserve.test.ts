@@ -70,6 +70,16 @@ async function leave(freeBytes: number | undefined): Promise<void> {
 }
 
 describe('the disk reserve', () => {
+  it('admits writes while a compaction has borrowed up to half of it', async () => {
+    await start(1.5 * RESERVE);
+    compacting = [RESERVE, RESERVE];
+    await leave(0.6 * RESERVE);
+    expect(reserve.fullness()).toBeUndefined();
+    compacting = [RESERVE, RESERVE];
+    await leave(0.4 * RESERVE);
+    expect(reserve.fullness()).toMatchObject({ code: 'KV_DISK_FULL' });
+  });
+
   it('admits deletes while a compaction uses the room that was left for it', async () => {
     await start(RESERVE - 1);
     await leave(1_000);
