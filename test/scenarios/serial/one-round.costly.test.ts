@@ -130,7 +130,9 @@ describe('the receipt of a generated id', () => {
     stage.steer(X, { prepare: [A, B], accept: [B, C], commit: [B, C] });
     await stage.call(X, put('x'));
     const [head] = stage.stateKeys(A, 'head');
-    stage.machine(A).disk.damage(SHARD_FOLDER, head!, (value) => value.with(5, value[5]! ^ 1));
+    stage
+      .machine(A)
+      .disk.damage(SHARD_FOLDER, defined(head), (value) => value.with(5, value[5]! ^ 1));
     await stage.run(stage.drain(A));
     await stage.start(A);
     await stage.call(A, GET);

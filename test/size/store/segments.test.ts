@@ -65,6 +65,7 @@ async function visitsOfIdleCollector(segments: number): Promise<number> {
     ...{ knownPlace: nothing, onCorrupt: nothing, onIndexDamage: nothing },
     ...{ checkpointed: () => 0, checkpoint: async () => undefined, gapBefore: () => 0 },
     compression: { wants: nothing, converted: nothing },
+    swept: { covers: () => false },
     write: async () => undefined,
   });
   collector.start();

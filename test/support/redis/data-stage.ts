@@ -74,7 +74,7 @@ export class DataStage {
         void this.route(request, send).then(done);
       },
       ...(options.guesses === true && {
-        guess: async (name, key) => await real.guess?.(name, key),
+        guess: async (namespace, key) => await real.guess?.(namespace, key),
       }),
       scan: (request, remainingMs) => real.scan(request, remainingMs),
       refusal: (action) =>
