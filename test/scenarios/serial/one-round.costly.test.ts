@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import { finishUpgrade } from '../../../src/core/metadata/setting-changes.js';
 import { SHARD_FOLDER } from '../../../src/store/format.js';
+import { defined } from '../../support/defined.js';
 import {
   addNamespace,
   BackupDir,
