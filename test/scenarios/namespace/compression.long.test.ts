@@ -36,7 +36,7 @@ const ratioOf = (cluster: BootedCluster, node = 'n1'): number =>
   cluster.at(node).metrics.value('kv_store_compression_ratio');
 
 it.each(NAMESPACE_MODES)('compaction and a restore follow the option in %s mode', async (mode) => {
-  const origin = await loggedCluster(1);
+  const origin = await loggedCluster(1, { isUpgrading: true });
   await addNamespace(origin, 'app', { mode });
   await fill(origin, 'app');
   await origin.run(alter(origin, 'app', 'snappy'));
@@ -46,7 +46,7 @@ it.each(NAMESPACE_MODES)('compaction and a restore follow the option in %s mode'
   await compact(origin);
   expect(ratioOf(origin)).toBeLessThan(0.2);
   expect(origin.at('n1').node.admin.describe().formats).toMatchObject({
-    metadataInUse: 12,
+    metadataInUse: 8,
     data: 3,
   });
   const backups = new BackupDir(origin);
