@@ -68,7 +68,7 @@ export interface PartitionAddress {
 export interface Head extends Vote {
   readonly receipts: readonly Receipt[];
   readonly written: readonly { readonly key: Uint8Array; readonly version: Version }[];
-  /** The receipts of generated ids have no entries of their own. Whoever replaces the head writes them. */
+  /** The receipts of generated ids are stored only here. They get entries when the head is replaced. */
   readonly keepsReceipts?: boolean | undefined;
 }
 
