@@ -17,6 +17,8 @@ export const ERROR_REASONS = [
   ...['older-release', 'missing-method'],
   // A file was refused.
   ...['first-row-too-large'],
+  // Other transactions held the keys. A feature waits for `kv cluster upgrade --finish`.
+  ...['contention', 'unfinished-upgrade'],
 ] as const;
 
 export type ErrorReason = (typeof ERROR_REASONS)[number];

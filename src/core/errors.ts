@@ -18,6 +18,7 @@ export interface ErrorRow {
   readonly exit: number;
   /** Canonical gRPC status name. The client identifies errors by their code, not by this status. */
   readonly grpc:
+    | 'ABORTED'
     | 'CANCELLED'
     | 'INVALID_ARGUMENT'
     | 'FAILED_PRECONDITION'
@@ -250,6 +251,11 @@ export const ERRORS = {
     [75, 'RESOURCE_EXHAUSTED', true],
     "The namespace's limit on operations, or on writes to one key, is reached; the request had no effect.",
     'Retry after the time in the message, or raise the limit of the namespace.',
+  ),
+  KV_CONTENDED: row(
+    [75, 'ABORTED', true],
+    'Other transactions used the same keys until this one timed out; nothing was written.',
+    'Retry, allow more time, or spread the writes over more keys.',
   ),
   KV_CANCELLED: row(
     [75, 'CANCELLED', true],

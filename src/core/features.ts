@@ -9,6 +9,7 @@ import { KvError } from './errors.js';
 export const FEATURES = {
   earlyPurge: { format: 11, title: 'the early purge' },
   oneRound: { format: 12, title: 'serial writes in one round' },
+  transactions: { format: 12, title: 'transactions across hash tags' },
 } as const;
 
 /** The format to which `kv cluster upgrade --finish` raises a cluster. */
@@ -20,6 +21,15 @@ export function isAvailable(
   feature: Exclude<keyof typeof FEATURES, 'earlyPurge'>,
 ): boolean {
   return finishedFormat >= FEATURES[feature].format;
+}
+
+/** Builds the refusal of a request that needs a feature of a later metadata format. */
+export function waitsForFinish(what: string): KvError {
+  return new KvError(
+    'KV_USAGE',
+    `${what} works only after the cluster's upgrade is finished: upgrade all nodes, then finish it`,
+    { reason: 'unfinished-upgrade', hints: ['kv cluster upgrade --finish'] },
+  );
 }
 
 /** Builds the refusal of a change whose format these nodes do not know yet. */

@@ -1,6 +1,7 @@
 import { equalBytes } from '../stdx/bytes.js';
 import type { DirectPart, DirectReply, Fallback, IndirectReason } from './direct.js';
 import { KvError } from './errors.js';
+import { partitionOf } from './ring/token.js';
 import type { RoutedCaller } from './security/routed-caller.js';
 import { snapshotBytes, type PartitionSnapshot } from './snapshot.js';
 import { transactionBytes, type Transaction } from './transaction.js';
@@ -23,13 +24,15 @@ interface DirectFields {
   readonly fallback?: Fallback | undefined;
 }
 
-/** A linearizable read of several keys of one partition. `key` is the first, which routes it. */
+/** A linearizable read of several keys. `key` is the first, which routes it. */
 export interface SnapshotRequest extends DirectFields {
   readonly kind: 'snapshot';
   readonly namespace: string;
   readonly key: Uint8Array;
   readonly keys: readonly Uint8Array[];
   readonly keysOnly: boolean;
+  /** Waits for the keys, and keeps other writers waiting for `holdMs` or until a `transact` with this age. */
+  readonly turn?: { readonly age: Version; readonly holdMs: number } | undefined;
   readonly level: string;
   readonly trace: boolean;
   readonly caller?: RoutedCaller | undefined;
@@ -38,10 +41,17 @@ export interface SnapshotRequest extends DirectFields {
 /** A conditional write, addition or transaction. `key` is its first key, which routes it. */
 export interface TransactRequest extends ClientWrite, Transaction {
   readonly kind: 'transact';
-  /** An id chosen by the user, which identifies the request within its partition for 24 hours. */
+  /** An id chosen by the user, which identifies the request within its first key's partition for 24 hours. */
   readonly id: string | undefined;
   /** An earlier attempt had an unknown outcome, so even a refusal is stored under the id. */
   readonly isRetry?: boolean | undefined;
+  /**
+   * The id stands for a function whose attempts may differ, and is kept in this key's partition. A
+   * failed condition, or a commit without writes, does not use it up.
+   */
+  readonly idKey?: Uint8Array | undefined;
+  /** The age of the snapshot's turn, which this request ends. */
+  readonly turn?: Version | undefined;
 }
 
 /** A get or exists. */
@@ -208,11 +218,38 @@ export function isWrite(request: ClientRequest): request is WriteRequest {
   return request.kind !== 'get' && request.kind !== 'exists' && request.kind !== 'snapshot';
 }
 
+/** The most conditions, writes or keys of a snapshot until the upgrade to metadata format 12 is finished. */
+const EARLY_KEYS_MAX = 128;
+
+/** Whether a request has keys in several partitions. */
+export function isWide(request: ClientRequest): boolean {
+  if (request.kind !== 'transact' && request.kind !== 'snapshot') return false;
+  const own = partitionOf(request.key);
+  const isOther = (key: Uint8Array): boolean =>
+    key !== request.key && !equalBytes(partitionOf(key), own);
+  if (request.kind === 'snapshot') return request.keys.some(isOther);
+  const { conditions, writes, idKey = request.key } = request;
+  return (
+    isOther(idKey) ||
+    conditions.some(({ key }) => isOther(key)) ||
+    writes.some(({ key }) => isOther(key))
+  );
+}
+
+/** Whether a request needs the feature `transactions`. */
+export function needsTransactions(request: ClientRequest): boolean {
+  if (request.kind === 'snapshot') return request.keys.length > EARLY_KEYS_MAX || isWide(request);
+  if (request.kind !== 'transact') return false;
+  const { conditions, writes, idKey } = request;
+  const count = Math.max(conditions.length, writes.length);
+  return idKey !== undefined || count > EARLY_KEYS_MAX || isWide(request);
+}
+
 /** Counts the bytes of a request's keys, values and context. */
 export function payloadBytes(request: ClientRequest): number {
   if (request.kind === 'snapshot') return request.keys.reduce((sum, key) => sum + key.length, 0);
   if (!isWrite(request)) return request.key.length + (request.etag?.length ?? 0);
-  if (request.kind === 'transact') return transactionBytes(request);
+  if (request.kind === 'transact') return transactionBytes(request) + (request.idKey?.length ?? 0);
   const valueBytes = request.kind === 'put' ? request.value.length : 0;
   return request.key.length + valueBytes + (request.context?.length ?? 0);
 }

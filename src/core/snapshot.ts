@@ -1,7 +1,7 @@
 import { formatSize } from '../stdx/size.js';
 import { badUsage, KvError } from './errors.js';
 import { keyRefusal } from './size-refusals.js';
-import { CONDITIONS_MAX, partitionRefusal, type Condition } from './transaction.js';
+import { TRANSACTION_KEYS_MAX, type Condition } from './transaction.js';
 import type { Version } from './version/version.js';
 
 /** What one key holds at the instant of a snapshot. */
@@ -15,7 +15,7 @@ export interface KeyState {
   readonly expiresAtMs: number | undefined;
 }
 
-/** Several keys of one partition at one instant. */
+/** Several keys at one instant. */
 export interface PartitionSnapshot {
   /** The time by which the cluster judged expiry, in Unix ms. */
   readonly nowMs: number;
@@ -42,13 +42,12 @@ export function unchangedSince(
 
 /** Returns the error for keys that cannot be read in one snapshot. */
 export function snapshotRefusal(keys: readonly Uint8Array[]): KvError | undefined {
-  const [first] = keys;
-  if (first === undefined || keys.length > CONDITIONS_MAX)
+  if (keys.length === 0 || keys.length > TRANSACTION_KEYS_MAX)
     return badUsage(
-      `a snapshot must have 1 to ${CONDITIONS_MAX} keys; this one has ${keys.length}`,
+      `a snapshot must have 1 to ${TRANSACTION_KEYS_MAX} keys; this one has ${keys.length}`,
     );
   for (const key of keys) {
-    const refusal = keyRefusal(key) ?? partitionRefusal(first, key);
+    const refusal = keyRefusal(key);
     if (refusal !== undefined) return refusal;
   }
   return undefined;
@@ -59,9 +58,8 @@ export function snapshotBytes({ entries }: PartitionSnapshot): number {
   return entries.reduce((sum, { value }) => sum + (value?.length ?? 0), 0);
 }
 
-/** Returns the error for a snapshot that is too large to send. */
-export function snapshotSizeRefusal(snapshot: PartitionSnapshot): KvError | undefined {
-  const bytes = snapshotBytes(snapshot);
+/** Returns the error for a snapshot whose values are too large to send. */
+export function valuesRefusal(bytes: number): KvError | undefined {
   if (bytes <= VALUE_BYTES_MAX) return undefined;
   return new KvError(
     'KV_VALUE_TOO_LARGE',

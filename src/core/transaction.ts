@@ -45,7 +45,7 @@ export type TransactionWrite = { readonly key: Uint8Array; readonly originMs?: n
 );
 
 /**
- * Writes to one partition that all apply if every condition holds beforehand. Each key is written
+ * Writes that all apply if every condition holds beforehand. Each key is written
  * at most once. Without writes, it only checks that the conditions hold at the same instant.
  */
 export interface Transaction {
@@ -60,8 +60,9 @@ export interface LiveValue {
 }
 
 /** Limits that keep a transaction, with its encoding overhead, within one frame. */
-export const CONDITIONS_MAX = 128;
-export const WRITES_MAX = 128;
+export const TRANSACTION_KEYS_MAX = 10_000;
+/** What a decoder reads of one transaction or snapshot. It is more, so that a refusal names the limit. */
+export const TRANSACTION_FIELDS_MAX = 32_768;
 const BYTES_MAX = 4 * 1024 * 1024;
 const ID_BYTES_MAX = 128;
 /** An error must fit a gRPC trailer, so it carries only small values. */
@@ -82,8 +83,12 @@ export function isCounter(number: bigint): boolean {
 }
 
 /** Returns the key that routes a transaction. It is empty if the transaction is. */
-export function firstKeyOf({ conditions, writes }: Transaction): Uint8Array {
-  return (conditions[0] ?? writes[0])?.key ?? new Uint8Array(0);
+export function firstKeyOf({
+  conditions,
+  writes,
+  idKey,
+}: Transaction & { readonly idKey?: Uint8Array | undefined }): Uint8Array {
+  return (conditions[0] ?? writes[0])?.key ?? idKey ?? new Uint8Array(0);
 }
 
 /** Counts the bytes of a transaction's keys and values. */
@@ -96,21 +101,23 @@ export function transactionBytes({ conditions, writes }: Transaction): number {
 
 /** Returns the error for a transaction that is invalid whatever its keys hold. */
 export function transactionRefusal(
-  transaction: Transaction & { readonly id: string | undefined },
+  transaction: Transaction & {
+    readonly id: string | undefined;
+    readonly idKey?: Uint8Array | undefined;
+  },
   valueBytesMax?: number,
 ): KvError | undefined {
-  const { conditions, writes, id } = transaction;
-  const parts = [...conditions, ...writes];
-  const [first] = parts;
-  if (first === undefined) return badUsage('the transaction is empty: add a condition or a write');
-  if (conditions.length > CONDITIONS_MAX || writes.length > WRITES_MAX)
+  const { conditions, writes, id, idKey } = transaction;
+  const parts = [...conditions, ...writes, ...(idKey === undefined ? [] : [{ key: idKey }])];
+  if (parts.length === 0) return badUsage('the transaction is empty: add a condition or a write');
+  if (idKey !== undefined && id === undefined) return badUsage('an id key needs an id: add one');
+  if (Math.max(conditions.length, writes.length) > TRANSACTION_KEYS_MAX)
     return badUsage(
-      `a transaction can have at most ${CONDITIONS_MAX} conditions and ${WRITES_MAX} writes; this one has ${conditions.length} and ${writes.length}`,
+      `a transaction can have at most ${TRANSACTION_KEYS_MAX} conditions and ${TRANSACTION_KEYS_MAX} writes; this one has ${conditions.length} and ${writes.length}`,
     );
   for (const part of parts) {
     const refusal =
       keyRefusal(part.key) ??
-      partitionRefusal(first.key, part.key) ??
       ('value' in part ? valueRefusal(part.value, valueBytesMax) : undefined);
     if (refusal !== undefined) return refusal;
   }
@@ -123,11 +130,11 @@ export function transactionRefusal(
   return duplicateRefusal(writes) ?? idRefusal(id);
 }
 
-/** Returns the error for two keys that cannot be in one transaction. */
+/** Returns the error for a key that lacks the hash tag to which a transaction is limited. */
 export function partitionRefusal(a: Uint8Array, b: Uint8Array): KvError | undefined {
   if (equalBytes(partitionOf(a), partitionOf(b))) return undefined;
   return badUsage(
-    `${quoteBytes(a)} and ${quoteBytes(b)} do not share a hash tag: give all keys of a transaction the same {tag}`,
+    `${quoteBytes(a)} and ${quoteBytes(b)} do not share a hash tag: give all keys the transaction's {tag}, or leave out its tag`,
   );
 }
 

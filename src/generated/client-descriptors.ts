@@ -779,10 +779,14 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"writes","number":2,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.Write","jsonName":"writes"},
             {"name":"id","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":0,"jsonName":"id","proto3Optional":true},
             {"name":"retry","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":1,"jsonName":"retry","proto3Optional":true},
+            {"name":"id_key","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","oneofIndex":2,"jsonName":"idKey","proto3Optional":true},
+            {"name":"turn","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","oneofIndex":3,"jsonName":"turn","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_id"},
             {"name":"_retry"},
+            {"name":"_id_key"},
+            {"name":"_turn"},
           ],
         },
         {
@@ -825,6 +829,12 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
           field: [
             {"name":"keys","number":1,"label":"LABEL_REPEATED","type":"TYPE_BYTES","jsonName":"keys"},
             {"name":"keys_only","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","jsonName":"keysOnly"},
+            {"name":"turn","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","oneofIndex":0,"jsonName":"turn","proto3Optional":true},
+            {"name":"hold_ms","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","oneofIndex":1,"jsonName":"holdMs","proto3Optional":true},
+          ],
+          oneofDecl: [
+            {"name":"_turn"},
+            {"name":"_hold_ms"},
           ],
         },
         {

@@ -7,6 +7,7 @@ import { unknownLevel } from '../core/consistency-level.js';
 import { KvError } from '../core/errors.js';
 import type { ChangesRequest, ChangesResult } from '../core/feed/feed-messages.js';
 import { LIMITS } from '../core/limits.js';
+import { TRANSACTION_FIELDS_MAX } from '../core/transaction.js';
 import { NAMESPACE_MODES, type NamespaceMode } from '../core/metadata/cluster-metadata.js';
 import { NAME_RULE } from '../core/metadata/names.js';
 import { payloadBytes, type ClientRequest, type ClientResult } from '../core/operations.js';
@@ -72,8 +73,8 @@ const DRAIN_STEP_MS = 10;
 const STARTING = new KvError('KV_NOT_READY', 'it has not reached a node yet');
 /** What a request may hold beside the largest value, and still fit the frame of a session. */
 const BESIDE_VALUE_BYTES = 52 * 1024;
-/** A session decodes this many conditions and writes, beside a transaction's id and retry flag. */
-const PARTS_MAX = LIMITS.frameFields - 2;
+/** A session decodes this many conditions and writes, beside a transaction's other fields. */
+const PARTS_MAX = TRANSACTION_FIELDS_MAX - 4;
 
 /**
  * Passes the operations of many clients to the nodes that should coordinate them. It stores

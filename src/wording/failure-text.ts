@@ -15,6 +15,7 @@ const CAUSES: Readonly<Record<string, string>> = {
   KV_CORRUPT: 'too few copies are intact',
   KV_NO_VOTER_MAJORITY: 'too few voters are up',
   KV_RATE_LIMITED: "a namespace's rate limit is reached",
+  KV_CONTENDED: 'transactions compete for the same keys',
   KV_NOT_READY: 'a node is not serving',
   KV_FORBIDDEN: 'a login or role is missing',
 } satisfies Partial<Record<ErrorCode, string>>;

@@ -53,6 +53,7 @@ const CAUSES: Partial<Record<ErrorCode, Cause>> = {
   KV_NO_VOTER_MAJORITY: 'replicas',
   KV_READ_TIMEOUT: 'timeout',
   KV_WRITE_TIMEOUT: 'timeout',
+  KV_CONTENDED: 'timeout',
   KV_DISK_FULL: 'one node',
   KV_STORE_FAILED: 'one node',
   KV_CORRUPT: 'one node',

@@ -107,12 +107,14 @@ export interface QuorumState {
    * it, or if it is not above the watermark.
    */
   readonly after: Version | undefined;
+  /** The ledger of that proposal. */
+  readonly ledger: Uint8Array | undefined;
   readonly watermarkMs: number;
 }
 
 /** Interprets the replicas' states, which are undefined for those that have not replied. */
 export function quorumStateOf(
-  states: readonly ((AcceptorState & { readonly watermarkMs: number }) | undefined)[],
+  states: readonly ((AcceptorState & Pick<PartitionState, 'watermarkMs' | 'ledger'>) | undefined)[],
   isQuorum: IsQuorum,
 ): QuorumState {
   let watermarkMs = 0;
@@ -128,14 +130,17 @@ export function quorumStateOf(
       isDecided: true,
       isAgreed: true,
       after: undefined,
+      ledger: undefined,
       watermarkMs,
     };
   const { ballot, version } = newest;
   const hasCommitted = (replica: number): boolean =>
     isSame(states[replica]?.head?.version, version);
+  const proposal = openWith(states, version)?.proposal;
   return {
     version,
-    proposal: openWith(states, version)?.proposal,
+    proposal,
+    ledger: (proposal ?? states[votes.indexOf(newest)])?.ledger,
     isDecided:
       states.some((_, replica) => hasCommitted(replica)) ||
       isQuorum((replica) => isSame(votes[replica]?.ballot, ballot)),
@@ -149,9 +154,11 @@ export function quorumStateOf(
 export function presumedStateOf(state: PartitionState): QuorumState {
   const { watermarkMs } = state;
   const version = lastVoteOf(state, watermarkMs)?.version;
+  const proposal = version && openWith([state], version)?.proposal;
   return {
     version,
-    proposal: version && openWith([state], version)?.proposal,
+    proposal,
+    ledger: version && (proposal ?? state).ledger,
     isDecided: true,
     isAgreed: true,
     after: (version?.ms ?? 0) > watermarkMs ? version : undefined,
@@ -168,8 +175,8 @@ export function openWith(
 }
 
 /**
- * Returns what a proposer sends to finish an undecided proposal: the same version, records and
- * receipts. It drops a predecessor that is not above the watermark, because a replica that has
+ * Returns what a proposer sends to finish an undecided proposal: the same version and
+ * content. It drops a predecessor that is not above the watermark, because a replica that has
  * purged that head would reply `lacks`.
  */
 export function proposalToFinish(proposal: Proposal, watermarkMs: number): Proposal {

@@ -1,6 +1,10 @@
 import type { FieldReader, FieldWriter } from '../fields.js';
 import type { KeyValue, Proposal, Receipt } from './serial-messages.js';
 
+/** The flags of a proposal. */
+const HAS_AFTER = 1;
+const HAS_LEDGER = 2;
+
 export function writeEntries(fields: FieldWriter, entries: readonly KeyValue[]): FieldWriter {
   fields.u16(entries.length);
   for (const { key, value } of entries) fields.bytes(key).bytes(value);
@@ -38,18 +42,18 @@ export function readReceipts(fields: FieldReader): Receipt[] {
 }
 
 export function writeProposal(fields: FieldWriter, proposal: Proposal): FieldWriter {
-  const { version, after, receipts, records } = proposal;
-  fields.version(version).u8(after === undefined ? 0 : 1);
+  const { version, after, receipts, records, ledger } = proposal;
+  fields.version(version).u8((after ? HAS_AFTER : 0) | (ledger ? HAS_LEDGER : 0));
   if (after !== undefined) fields.version(after);
+  if (ledger !== undefined) fields.bytes(ledger);
   writeReceipts(fields, receipts);
   return writeEntries(fields, records);
 }
 
 export function readProposal(fields: FieldReader): Proposal {
-  return {
-    version: fields.version(),
-    after: fields.optional(() => fields.version()),
-    receipts: readReceipts(fields),
-    records: readEntries(fields),
-  };
+  const version = fields.version();
+  const flags = fields.u8();
+  const after = (flags & HAS_AFTER) === 0 ? undefined : fields.version();
+  const ledger = (flags & HAS_LEDGER) === 0 ? undefined : fields.bytes();
+  return { version, after, receipts: readReceipts(fields), records: readEntries(fields), ledger };
 }

@@ -4,6 +4,7 @@ import type { SlotRun } from '../repair/slot-map.js';
 import type { PageRequestBody, PageReply } from '../scan/scan-messages.js';
 import type { Stamp, Version } from '../version/version.js';
 import type { Hash64 } from '../../stdx/hash64.js';
+import { stepBytes, stepResultBytes, type Step, type StepResult } from './steps.js';
 
 /** The result of a request, stored under its id so that a retry gets the same one. */
 export interface Receipt {
@@ -34,6 +35,8 @@ export interface Proposal {
   readonly receipts: readonly Receipt[];
   /** Encoded records, by the user's key. */
   readonly records: readonly KeyValue[];
+  /** The partition's whole ledger after this proposal, encoded. Undefined if it is empty. */
+  readonly ledger?: Uint8Array | undefined;
 }
 
 /** A proposal's version, and a ballot under which it was proposed. */
@@ -65,6 +68,8 @@ export type PartitionPage = Pick<PageReply, 'copies' | 'until'>;
 /** A replica's reply to `inspect` or `prepare`. */
 export interface PartitionState extends AcceptorState {
   readonly kind: 'state';
+  /** The head's ledger, if the head is the last vote. */
+  readonly ledger?: Uint8Array | undefined;
   readonly watermarkMs: number;
   /** For each requested key: its encoded record, only its version, or undefined if it has none. */
   readonly copies: readonly (Uint8Array | Version | undefined)[];
@@ -98,7 +103,12 @@ export interface BareCommit extends Vote {
 export type PartitionRequest = PartitionStep & {
   /** The ballot needs every voter, so even one with lost or corrupt state takes part. */
   readonly isUnanimous?: boolean | undefined;
+  /** Set in a ballot that may change the ledger. */
+  readonly use?: StepUse | undefined;
 };
+
+/** What a ballot needs disk space for. No full disk refuses one that only finishes transactions. */
+export type StepUse = 'write' | 'delete' | 'finish';
 
 type PartitionStep =
   | {
@@ -136,7 +146,7 @@ type PartitionStep =
 
 /** A step of handing over or purging a range. */
 export type RangeRequest =
-  /** Rejects ballots below `fenceMs` from now on, and lists the partitions with open proposals. */
+  /** Rejects ballots below `fenceMs` from now on, and lists the partitions with open proposals or ledgers. */
   | {
       readonly kind: 'list-open';
       readonly runs: readonly SlotRun[];
@@ -158,7 +168,9 @@ export type SerialRequestBody =
   /** Commits of several partitions, which wait for the replica's next sync. */
   | { readonly kind: 'commits'; readonly commits: readonly BareCommit[] }
   /** Asks an owner to coordinate a client's request. */
-  | { readonly kind: 'forward'; readonly request: ClientRequest };
+  | { readonly kind: 'forward'; readonly request: ClientRequest }
+  /** Asks an owner to coordinate a step of a transaction across partitions. */
+  | { readonly kind: 'step'; readonly step: Step };
 
 export type SerialReplyBody =
   | PartitionState
@@ -186,7 +198,8 @@ export type SerialReplyBody =
       readonly entries: readonly KeyValue[];
       readonly until: Uint8Array | undefined;
     }
-  | { readonly kind: 'result'; readonly result: ClientResult | KvError };
+  | { readonly kind: 'result'; readonly result: ClientResult | KvError }
+  | { readonly kind: 'stepped'; readonly result: StepResult };
 
 /** A request about a serial namespace, on the data stream. */
 export interface SerialRequest {
@@ -210,13 +223,19 @@ export function proposedIn(body: SerialRequestBody): Proposal | undefined {
   return kind === 'accept' || kind === 'offer' || kind === 'decide' ? body.proposal : undefined;
 }
 
+/** Whether the receiver coordinates the request, which takes several round trips. */
+export function isDelegated({ kind }: SerialRequestBody): boolean {
+  return kind === 'forward' || kind === 'step';
+}
+
 /** An upper bound on the fixed fields of one part of a message. */
 const PART_BYTES = 64;
 
 /** Returns an upper bound on the encoded size of a proposal. */
 export function proposalBytes(proposal: Proposal | undefined): number {
   if (proposal === undefined) return 0;
-  return PART_BYTES + receiptBytes(proposal.receipts) + entryBytes(proposal.records);
+  const { receipts, records, ledger } = proposal;
+  return PART_BYTES + receiptBytes(receipts) + entryBytes(records) + (ledger?.length ?? 0);
 }
 
 /** Estimates the size of a request. It is an upper bound except for a forwarded request. */
@@ -243,6 +262,8 @@ export function requestBodyBytes(body: SerialRequestBody): number {
       return PART_BYTES + (body.after?.length ?? 0);
     case 'adopt':
       return PART_BYTES + entryBytes(body.entries);
+    case 'step':
+      return stepBytes(body.step);
     case 'fetch':
     case 'forward':
       return PART_BYTES;
@@ -252,15 +273,17 @@ export function requestBodyBytes(body: SerialRequestBody): number {
 /** Estimates the size of a reply. It is an upper bound except for a forwarded result. */
 export function replyBodyBytes(body: SerialReplyBody): number {
   if (body.kind === 'state') {
-    const { open, copies, receipts, page } = body;
+    const { open, copies, receipts, page, ledger } = body;
     return (
       2 * PART_BYTES +
       proposalBytes(open?.proposal) +
+      (ledger?.length ?? 0) +
       listBytes(copies) +
       receiptBytes(receipts) +
       pageBytes(page)
     );
   }
+  if (body.kind === 'stepped') return stepResultBytes(body.result);
   if (body.kind === 'decision') return proposalBytes(body.proposal);
   if (body.kind === 'open') return PART_BYTES + listBytes(body.partitions);
   if (body.kind === 'committed') return PART_BYTES + 2 * body.missed.length;

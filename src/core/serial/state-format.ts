@@ -25,12 +25,18 @@ export const STATE_KEYS = {
 } as const;
 
 /** The second byte of a state key. */
-export const STATE_KIND = { head: 0, open: 1, receipt: 2 } as const;
+export const STATE_KIND = { head: 0, open: 1, receipt: 2, pending: 3 } as const;
 
 /** The store range of all open proposals. */
 export const OPEN_KEYS = {
   gte: Uint8Array.of(STATE_PREFIX, STATE_KIND.open),
   lt: Uint8Array.of(STATE_PREFIX, STATE_KIND.open + 1),
+} as const;
+
+/** The store range of the keys that mark the heads with a ledger. */
+export const PENDING_KEYS = {
+  gte: Uint8Array.of(STATE_PREFIX, STATE_KIND.pending),
+  lt: Uint8Array.of(STATE_PREFIX, STATE_KIND.pending + 1),
 } as const;
 
 /** Whether a store key holds an open proposal. */
@@ -53,6 +59,8 @@ const PARTITION_AT = 12;
 const FORMAT = 1;
 /** The format of a head with `keepsReceipts`. */
 const KEEPING_FORMAT = 2;
+/** Added to the format of a head with a ledger. */
+const WITH_LEDGER = 2;
 const CHECKSUM = 4;
 const LENGTH = 4;
 const NO_ID = new Uint8Array(0);
@@ -70,6 +78,7 @@ export interface Head extends Vote {
   readonly written: readonly { readonly key: Uint8Array; readonly version: Version }[];
   /** The receipts of generated ids are stored only here. They get entries when the head is replaced. */
   readonly keepsReceipts?: boolean | undefined;
+  readonly ledger?: Uint8Array | undefined;
 }
 
 /** Encodes `p | kind u8 | namespace u32be | token u32be | length u16be | partition | id`. */
@@ -119,28 +128,32 @@ function keyStart(kind: number, namespace: number, token: number): FieldWriter {
 
 export function encodeHead(
   key: Uint8Array,
-  { ballot, version, receipts, written, keepsReceipts }: Head,
+  { ballot, version, receipts, written, keepsReceipts, ledger }: Head,
 ): Uint8Array {
-  const format = keepsReceipts === true ? KEEPING_FORMAT : FORMAT;
+  const format = (keepsReceipts === true ? KEEPING_FORMAT : FORMAT) + (ledger ? WITH_LEDGER : 0);
   const fields = new FieldWriter().u8(format).version(ballot).version(version);
   writeReceipts(fields, receipts);
-  return withChecksum(
-    key,
-    fields.list(written, (one) => fields.bytes(one.key).version(one.version)),
-  );
+  fields.list(written, (one) => fields.bytes(one.key).version(one.version));
+  return withChecksum(key, ledger === undefined ? fields : fields.bytes(ledger));
 }
 
 /** Decodes a stored head. Like the other decoders, it returns undefined for a damaged value. */
 export function decodeHead(key: Uint8Array, value: Uint8Array): Head | undefined {
   if (!isIntact(key, value)) return undefined;
-  const keepsReceipts = value[0] === KEEPING_FORMAT;
-  return parse(value, keepsReceipts ? KEEPING_FORMAT : FORMAT, (fields) => ({
+  const added = value[0]! > KEEPING_FORMAT ? WITH_LEDGER : 0;
+  const keepsReceipts = value[0] === KEEPING_FORMAT + added;
+  return parse(value, (keepsReceipts ? KEEPING_FORMAT : FORMAT) + added, (fields) => ({
     ballot: fields.version(),
     version: fields.version(),
     receipts: readReceipts(fields),
     written: fields.list(() => ({ key: fields.bytes(), version: fields.version() })),
     keepsReceipts: keepsReceipts || undefined,
+    ledger: added === 0 ? undefined : fields.bytes(),
   }));
+}
+
+export function encodePending(key: Uint8Array): Uint8Array {
+  return withChecksum(key, new FieldWriter().u8(FORMAT));
 }
 
 export function encodeOpen(key: Uint8Array, { ballot, proposal }: OpenProposal): Uint8Array {

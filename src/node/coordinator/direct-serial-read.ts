@@ -1,6 +1,8 @@
 import type { IndirectReason } from '../../core/direct.js';
 import type { RecordDigest } from '../../core/messages.js';
+import { isPending } from '../../core/serial/ledger.js';
 import {
+  isAbove,
   isAheadOfVotes,
   isDecidedExpiry,
   isSame,
@@ -38,14 +40,16 @@ export function votedReadOf(
   let { digest, record } = stored;
   if (digest !== undefined && isAheadOfVotes(digest.version, { version: vote, watermarkMs }))
     return 'differ';
+  const ledger = last && (last === head ? state.ledger : open?.proposal.ledger);
+  if (isPending(ledger, address.key)) return 'differ';
   if (last !== undefined && last !== head) {
     if (!isSame(last.ballot, vote)) return 'differ';
     const proposed = open?.proposal.records.find(({ key }) => compareBytes(key, address.key) === 0);
     if (proposed !== undefined) {
       const decoded = decodeRecord(encodeDataKey(address), proposed.value);
       if (typeof decoded === 'string') return 'differ';
-      record = decoded;
-      digest = digestOf(decoded);
+      if (isAbove(decoded.version, digest?.version))
+        [record, digest] = [decoded, digestOf(decoded)];
     }
   }
   // Only a decided tombstone ends a value. One replica's sweep does not, nor does the watermark here.

@@ -12,6 +12,7 @@ import { readNotes, weightOf, writeNote, type Note } from '../../core/feed/note.
 import { FieldWriter } from '../../core/fields.js';
 import type { RepairReply, RepairRequest } from '../../core/repair/repair-messages.js';
 import { matchesKey } from '../../core/scan/scan-filter.js';
+import { pendingWrites } from '../../core/serial/ledger.js';
 import { within } from '../../env/within.js';
 import { Deferred } from '../../stdx/deferred.js';
 import { onAbort } from '../../stdx/on-abort.js';
@@ -175,11 +176,13 @@ export class NoteReplica implements NoteRules {
 
   async #listOpen(namespace: number, body: NotesRequestBody): Promise<Uint8Array> {
     const notes: Note[] = [];
-    for (const { address, open } of await this.#parts.serial.unsettled()) {
-      if (address.namespace !== namespace || open === undefined) continue;
-      const state = { ms: open.proposal.version.ms, checksum: 0, isDeletion: true };
-      for (const { key } of open.proposal.records)
-        notes.push({ token: address.token, key, ...state });
+    for (const { address, open, ledger } of await this.#parts.serial.unsettled()) {
+      if (address.namespace !== namespace) continue;
+      const note = (key: Uint8Array, ms: number): number =>
+        notes.push({ token: address.token, key, ms, checksum: 0, isDeletion: true });
+      for (const { key } of open?.proposal.records ?? []) note(key, open!.proposal.version.ms);
+      for (const one of [ledger, open?.proposal.ledger])
+        for (const { key, version } of pendingWrites(one)) note(key, version.ms);
     }
     return encoded(notes.filter((note) => matches(body, note)));
   }

@@ -165,7 +165,7 @@ export class RangeRepair {
     this.#step('hash');
     const lost = begun.flatMap(({ hasLost }, partnerIndex) => (hasLost ? [partnerIndex] : []));
     const { handover } = this.#parts;
-    if (handover !== undefined) await handover.finishOpen(lost);
+    const mayPurge = handover === undefined || (await handover.finishOpen(lost));
     const emptied = lost.filter((partnerIndex) => begun[partnerIndex]!.droppedFrame !== true);
     const filled = [...(this.#plan.gainers ?? []), ...emptied];
     const search = this.#newRangeDiff(filled);
@@ -199,7 +199,7 @@ export class RangeRepair {
     await this.#shareCutOffs(begun, filled);
     if (isWhole && this.#unreadable.count() === 0) {
       this.#step('complete');
-      const cutOffs = this.#nextCutOffs(begun);
+      const cutOffs = mayPurge ? this.#nextCutOffs(begun) : NO_CUT_OFFS;
       await complete([...partners.keys()], cutOffs);
       await this.#settle(CutOffMap.of(runs, cutOffs));
     }

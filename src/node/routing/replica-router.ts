@@ -1,7 +1,7 @@
 import { LIMITS } from '../../core/limits.js';
 import type { DataReply, DataRequest } from '../../core/messages.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
-import { proposedIn } from '../../core/serial/serial-messages.js';
+import { isDelegated, proposedIn } from '../../core/serial/serial-messages.js';
 import { oversizedReply } from '../../core/siblings/oversized-set.js';
 import type { HlcService } from '../../core/version/hlc.js';
 import { mapped } from '../../stdx/filled.js';
@@ -162,10 +162,11 @@ export class ReplicaRouter {
   timed(nodeId: NodeId, { request, nowMs }: Envelope, done: Done): Done {
     const kind = kindOf(request);
     const sentMs = nowMs ?? this.#parts.clock.monotonicMs();
-    const isDelegated = request.kind === 'serial' && request.body.kind === 'forward';
+    const { key } = request;
+    const delegates = request.kind === 'serial' && isDelegated(request.body);
     return kind === undefined
       ? done
-      : this.monitor.timed({ nodeId, kind, sentMs, key: request.key, isDelegated }, done);
+      : this.monitor.timed({ nodeId, kind, sentMs, key, isDelegated: delegates }, done);
   }
 
   /**
@@ -251,7 +252,9 @@ function kindOf(request: DataRequest): RequestKind | undefined {
     case 'serial': {
       const { kind } = request.body;
       if (kind === 'inspect' || kind === 'prepare') return 'read';
-      return kind === 'forward' || proposedIn(request.body) !== undefined ? 'write' : undefined;
+      return isDelegated(request.body) || proposedIn(request.body) !== undefined
+        ? 'write'
+        : undefined;
     }
   }
 }

@@ -6,6 +6,7 @@ import { SLOT_SIZE, slotOf } from '../../core/ring/token.js';
 import { matchesKey } from '../../core/scan/scan-filter.js';
 import { pageBudget, SCAN_LIMITS, type PageBudget } from '../../core/scan/scan-limits.js';
 import type { PageReply, PageRequest, PageRequestBody } from '../../core/scan/scan-messages.js';
+import { pendingWrites } from '../../core/serial/ledger.js';
 import { encodeDataKey, tokenOfData } from '../../core/version/data-key.js';
 import { compareBytes } from '../../stdx/bytes.js';
 import { dataBound, dataOfSlots, type ExpiryClock, type Store } from '../../store/api/access.js';
@@ -103,7 +104,7 @@ export class ScanReplica {
 
 const NO_BYTES = new Uint8Array(0);
 
-/** Lists the keys of open proposals. Such a write may be acknowledged, yet in nobody's records. */
+/** Lists the keys of open proposals and intents. Such a write may be acknowledged, yet in nobody's records. */
 function listOpenKeys(
   unsettled: Iterable<Lane>,
   namespace: number,
@@ -113,7 +114,7 @@ function listOpenKeys(
   const keys: Uint8Array[] = [];
   let until = body.lt;
   let failure: KvError | undefined;
-  for (const { address, open, damagedBelow } of unsettled) {
+  for (const { address, open, ledger, damagedBelow } of unsettled) {
     const { token } = address;
     const slot = slotOf(token);
     if (address.namespace !== namespace || !runs.some(({ from, to }) => from <= slot && slot < to))
@@ -122,7 +123,8 @@ function listOpenKeys(
       until = lower(until, higher(gte, dataBound(namespace, token)));
       failure = new KvError('KV_CORRUPT', 'the Paxos state of a partition is unreadable');
     }
-    for (const { key } of open?.proposal.records ?? [])
+    const pending = [ledger, open?.proposal.ledger].flatMap((one) => pendingWrites(one));
+    for (const { key } of [...(open?.proposal.records ?? []), ...pending])
       if (matchesKey(body, key)) keys.push(encodeDataKey({ namespace, token, key }));
   }
   const first = firstKeys(

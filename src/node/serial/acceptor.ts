@@ -13,7 +13,6 @@ import {
 import {
   replyBodyBytes,
   proposalBytes,
-  type OpenProposal,
   type PartitionRequest,
   type PartitionState,
   type Proposal,
@@ -25,6 +24,7 @@ import {
   decodeOpen,
   decodeStateKey,
   OPEN_KEYS,
+  PENDING_KEYS,
   STATE_KEYS,
   STATE_KIND,
   stateKey,
@@ -35,6 +35,7 @@ import { highestOf } from '../../core/version/hlc.js';
 import { isTombstoneRecord } from '../../core/version/record-codec.js';
 import type { Version } from '../../core/version/version.js';
 import { assert } from '../../stdx/assert.js';
+import { byteText } from '../../stdx/byte-text.js';
 import { hex32 } from '../../stdx/bytes.js';
 import { whenReady, type Eventually } from '../../stdx/eventually.js';
 import {
@@ -85,6 +86,8 @@ interface Change {
   readonly kind: 'change';
   readonly write: LaneWrite;
   readonly applied: () => SerialReplyBody;
+  /** Decides the rest of the step, which then gives the reply. */
+  readonly next?: () => SerialReplyBody | Change | KvError;
 }
 
 /** The acceptor and learner of every partition. Callers hold the lane's turn. Methods throw KvError. */
@@ -101,7 +104,7 @@ export class Acceptor {
     return this.#isOpen;
   }
 
-  /** Loads all open proposals, once. They stay in memory, so no request has to read them. */
+  /** Loads all open proposals and ledgers, once. They stay in memory, so no request has to read them. */
   async open(): Promise<void> {
     try {
       await (this.#opening ??= this.#loadOpen());
@@ -140,6 +143,7 @@ export class Acceptor {
       lane.head = head && { ballot: head.ballot, version: head.version };
       lane.kept = head === undefined ? NO_RECEIPTS : keptBy(head);
       lane.isLoaded = true;
+      this.#parts.lanes.setLedger(lane, head?.ledger);
       if (value !== undefined && head === undefined) this.#noteLostHead(lane);
       return head;
     });
@@ -174,6 +178,7 @@ export class Acceptor {
     if (
       head === undefined ||
       lane.open !== undefined ||
+      head.ledger !== undefined ||
       head.ballot.ms > state.watermarkOf(lane.address)
     )
       return;
@@ -197,7 +202,11 @@ export class Acceptor {
       const lane = lanes.of(address);
       const open = decodeOpen(key, value);
       if (open === undefined) this.#noteDamage(lane);
-      else lanes.update(lane, { head: undefined, open }, clock.monotonicMs());
+      else lanes.update(lane, { head: undefined, open, ledger: undefined }, clock.monotonicMs());
+    }
+    for await (const { key } of store.scan(PENDING_KEYS)) {
+      const address = decodeStateKey(key);
+      if (address !== undefined && isOwned(address)) await this.load(lanes.of(address));
     }
   }
 
@@ -207,8 +216,14 @@ export class Acceptor {
     read: StepReads,
   ): SerialReplyBody | Change | KvError {
     try {
-      if (request.kind === 'accept' || request.kind === 'decide')
+      if (request.kind === 'accept')
         return this.#refusalOf(lane, request) ?? this.#vote(lane, request);
+      if (request.kind === 'decide')
+        return (
+          this.#refusalOf(lane, request) ??
+          this.#commitFirst(lane, request, read) ??
+          this.#vote(lane, request)
+        );
       if (request.kind === 'offer')
         return this.#refusalOf(lane, request) ?? this.#takeOffer(lane, request, read);
       if (request.kind === 'commit') return this.#commit(lane, request);
@@ -224,7 +239,9 @@ export class Acceptor {
       return;
     }
     this.#parts.state.submit(decided.write, (error) => {
-      done(error ?? decided.applied());
+      const reply = error ?? decided.applied();
+      if (error === undefined && decided.next !== undefined) this.#carryOut(decided.next(), done);
+      else done(reply);
     });
     this.#parts.parked.flush();
   }
@@ -243,11 +260,14 @@ export class Acceptor {
     const isPrepare = request.kind === 'prepare';
     // A full disk refuses a write at its prepare. Otherwise one replica with room could accept the
     // write, and the full ones would have to finish it.
-    if (isPrepare && request.ids.length > 0)
+    if (isPrepare && request.ids.length > 0 && request.use !== 'finish')
       this.#requireSpace(request.onlyDeletes === true ? 'delete' : 'write', 0);
     this.#refuseDamaged(lane, request);
     const reply = this.#stateOf(lane, read, isPrepare ? request.ids : []);
-    checkSize(replyBodyBytes(reply) - proposalBytes(reply.open?.proposal));
+    const bytes = replyBodyBytes(reply);
+    checkSize(bytes - proposalBytes(reply.open?.proposal) - (reply.ledger?.length ?? 0));
+    if (bytes > SERIAL_LIMITS.stateBytes && lane.lastLedger !== undefined)
+      throw new KvError('KV_NOT_READY', 'a large transaction of the partition is unfinished');
     if (!isPrepare) return reply;
     this.#parts.gate.admit(request.ballot);
     const rejection = this.#rejectionOf(lane, request.ballot);
@@ -261,6 +281,7 @@ export class Acceptor {
       kind: 'state',
       head: lane.head,
       open: lane.open,
+      ledger: lane.lastLedger === lane.ledger ? lane.ledger : undefined,
       watermarkMs: this.#parts.state.watermarkOf(lane.address),
       copies: read.copies,
       receipts: receiptsFor(ids, read.receipts, lane.kept),
@@ -316,6 +337,23 @@ export class Acceptor {
     return { kind: 'accepted', sequence: this.#parts.store.sequence() };
   }
 
+  /**
+   * Commits the predecessor in a write of its own, if the proposal replaces one of its records. The log
+   * keeps only the last record of a key in one write, and a backup may be cut between the two.
+   */
+  #commitFirst(lane: Lane, request: RequestOf<'decide'>, read: StepReads): Change | undefined {
+    const before = predecessorOf(lane, request.proposal);
+    if (before === undefined || before === 'lacks' || lane.isDropped) return undefined;
+    const keys = new Set(before.records.map(({ key }) => byteText(key)));
+    if (!request.proposal.records.some(({ key }) => keys.has(byteText(key)))) return undefined;
+    const { version } = before;
+    const change = this.#learn(lane, { ballot: version, version }, (write, head) =>
+      write.commit(head, before, { isFollowed: true }),
+    );
+    const next = (): SerialReplyBody | Change | KvError => this.#decide(lane, request, read);
+    return change.kind === 'change' ? { next, ...change } : undefined;
+  }
+
   #vote(lane: Lane, request: RequestOf<'accept' | 'offer' | 'decide'>): SerialReplyBody | Change {
     const { lanes, clock } = this.#parts;
     const { ballot, proposal } = request;
@@ -341,7 +379,8 @@ export class Acceptor {
       kind: 'change',
       write,
       applied: () => {
-        lanes.update(lane, next, clock.monotonicMs());
+        const { head, open } = next;
+        lanes.update(lane, { head, open, ledger: write.ledger }, clock.monotonicMs());
         write.applied();
         return this.#accepted();
       },
@@ -350,17 +389,24 @@ export class Acceptor {
 
   /**
    * Refuses a new write if the disk or the memory for open proposals is full. An empty proposal,
-   * and one that is being finished, always pass, because reads depend on them.
+   * one that is being finished and one that ends transactions always pass, because reads depend on them.
    */
-  #refuseWhenFull({ freeing }: Lane, { ballot, proposal }: OpenProposal): void {
-    if (proposal.receipts.length === 0 || !isSame(ballot, proposal.version)) return;
-    // The log holds the proposal and then its records.
+  #refuseWhenFull(lane: Lane, request: RequestOf<'accept' | 'offer' | 'decide'>): void {
+    const { ballot, proposal, use } = request;
+    const { lanes } = this.#parts;
+    const isEmpty = use === undefined && proposal.receipts.length === 0;
+    if (isEmpty || use === 'finish' || !isSame(ballot, proposal.version)) return;
+    const ledgerBytes = proposal.ledger?.length ?? 0;
+    const grownBytes = use === undefined ? 0 : ledgerBytes - (lane.lastLedger?.length ?? 0);
+    // The log holds the proposal and then its records. A new intent is logged as records again.
     this.#requireSpace(
-      isSame(ballot, freeing) ? 'delete' : useOf(proposal),
-      2 * proposalBytes(proposal),
+      use ?? (isSame(ballot, lane.freeing) ? 'delete' : useOf(proposal)),
+      2 * (proposalBytes(proposal) + Math.max(0, grownBytes)),
     );
-    if (this.#parts.lanes.openBytes > SERIAL_LIMITS.openBytes)
+    if (lanes.openBytes > SERIAL_LIMITS.openBytes)
       throw new KvError('KV_OVERLOADED', 'too many proposals are waiting for their commits');
+    if (grownBytes > 0 && lanes.ledgerBytes > SERIAL_LIMITS.ledgersBytes)
+      throw new KvError('KV_OVERLOADED', 'too many transactions are unfinished');
   }
 
   #requireSpace(use: SpaceUse, bytes: number): void {
@@ -408,7 +454,8 @@ export class Acceptor {
       applied: () => {
         hlc.observe(ballot);
         if (isHealed) lane.damagedBelow = undefined;
-        lanes.update(lane, next, clock.monotonicMs());
+        const { head, open } = next;
+        lanes.update(lane, { head, open, ledger: write.ledger }, clock.monotonicMs());
         write.applied();
         return DONE;
       },
@@ -425,8 +472,9 @@ export class Acceptor {
     const records = copies.flatMap((value, at) =>
       value instanceof Uint8Array ? [{ key: head.written[at]!.key, value }] : [],
     );
-    const proposal = { version, after: undefined, receipts: head.receipts, records };
-    checkSize(proposalBytes(proposal));
+    const { receipts, ledger } = head;
+    const proposal = { version, after: undefined, receipts, records, ledger };
+    checkSize(proposalBytes(proposal) - (ledger?.length ?? 0));
     return { kind: 'decision', proposal };
   }
 

@@ -10,6 +10,7 @@ import {
   isDecidedExpiry,
   type QuorumState,
 } from '../../core/serial/paxos-rules.js';
+import type { FinalWrite } from '../../core/serial/ledger.js';
 import type {
   KeyValue,
   PartitionRange,
@@ -17,10 +18,12 @@ import type {
   Receipt,
 } from '../../core/serial/serial-messages.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
+import type { Call } from '../../core/serial/steps.js';
 import type { KeyState, PartitionSnapshot } from '../../core/snapshot.js';
 import {
   conditionsRefusal,
   sumOf,
+  type Condition,
   type Transaction,
   type TransactionWrite,
 } from '../../core/transaction.js';
@@ -35,52 +38,19 @@ import type { Version } from '../../core/version/version.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { utf8Encode } from '../../stdx/bytes.js';
 import { formatDuration } from '../../stdx/duration.js';
-import type { Hash64 } from '../../stdx/hash64.js';
 import { transientBytes } from '../../stdx/transient-bytes.js';
-import { encodeResult, isUserId, resultOf } from './receipts.js';
+import {
+  isAddition,
+  keysReadBy,
+  keysReadIn,
+  type Command,
+  type Effect,
+  type Write,
+} from './commands.js';
+import { LedgerDraft } from './ledger-draft.js';
+import { encodeResult, isUserId, refusalCodeOf, resultOf, withCall } from './receipts.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
 import { snapshotOf, type Snapshot } from './snapshot.js';
-
-/** A transaction and the identity that makes its retries safe. */
-export interface Write extends Transaction {
-  readonly kind: 'write';
-  readonly id: Uint8Array;
-  readonly hash: Hash64;
-  /** The version of the call's first attempt. Its retries share it; a repeat has another. */
-  readonly call: Version;
-  /** Another attempt may still be running, so even a refusal must be stored under the id. */
-  readonly isRetry: boolean;
-}
-
-/** The work that can be queued for a partition. */
-export type Command =
-  | Write
-  | { readonly kind: 'read'; readonly key: Uint8Array }
-  | { readonly kind: 'snapshot'; readonly keys: readonly Uint8Array[]; readonly keysOnly: boolean }
-  | { readonly kind: 'scan'; readonly range: PartitionRange }
-  /** Decides a proposal, so that every earlier one is committed on a quorum or can never apply. */
-  | { readonly kind: 'settle'; readonly fallback?: Fallback | undefined };
-
-/**
- * A ballot for a partition without an intact quorum. Both ask every surviving voter. `unanimous`
- * admits replicas with lost or corrupt state. `carry` decides nothing: it only gives the highest
- * vote to the next owners.
- */
-export type Fallback = 'unanimous' | 'carry';
-
-export type Effect =
-  | { readonly kind: 'read'; readonly record: StoredRecord | undefined; readonly found: boolean }
-  | {
-      readonly kind: 'written';
-      readonly version: Version;
-      readonly sums: readonly bigint[];
-      readonly untilMs: number;
-      readonly isRepeat: boolean;
-    }
-  | { readonly kind: 'snapshot'; readonly snapshot: PartitionSnapshot }
-  | { readonly kind: 'scanned'; readonly snapshot: Snapshot | undefined }
-  | { readonly kind: 'settled' }
-  | { readonly kind: 'refused'; readonly error: KvError };
 
 /** The replies of a quorum whose newest proposal is decided. */
 export interface DraftBasis {
@@ -99,21 +69,11 @@ export interface DraftBasis {
 
 const NO_VALUE = new Uint8Array(0);
 
-/** Returns the keys whose records a command needs. A plain put or delete needs none. */
-export function keysReadBy(command: Command): readonly Uint8Array[] {
-  if (command.kind === 'snapshot') return command.keys;
-  if (command.kind !== 'write') return command.kind === 'read' ? [command.key] : [];
-  const keys = command.conditions.map(({ key }) => key);
-  for (const { kind, key } of command.writes) if (kind === 'add') keys.push(key);
-  return keys;
-}
-
-/**
- * Whether a transaction only adds to one counter, and so keeps that counter's origin. With a second
- * write it cannot, because its caller gets one version for both.
- */
-export function isAddition({ writes }: Transaction): boolean {
-  return writes.length === 1 && writes[0]!.kind === 'add';
+/** How a call has ended. `result` is encoded. */
+interface CallEnd {
+  readonly version: Version;
+  readonly result: Uint8Array;
+  readonly hasWrites: boolean;
 }
 
 /** Runs commands in order against a partition's decided state, and collects what they write. */
@@ -129,16 +89,24 @@ export class Draft {
   readonly #snapshot: Snapshot | undefined;
   /** Set while the clock is unconfirmed: the keys whose values have expired by it. */
   readonly #doubtful: Set<string> | undefined;
+  /** Undefined while the partition has no ledger, and no step has run. */
+  #ledger: LedgerDraft | undefined;
+  readonly #atLeastMs: number;
   #newest: Version;
   #needsDecision: boolean;
   /** The clock is read once, so that the values of one transaction expire together. */
   #passedMs: number | undefined;
   #fromMs: number | undefined;
 
-  /** @throws KvError KV_CORRUPT if a record was damaged in transit */
-  constructor(basis: DraftBasis) {
+  /**
+   * @param atLeastMs a time that another node's clock has passed
+   * @throws KvError KV_CORRUPT if a record was damaged in transit
+   */
+  constructor(basis: DraftBasis, atLeastMs = 0) {
     const { keys, states, quorumState } = basis;
     this.#basis = basis;
+    this.#atLeastMs = atLeastMs;
+    this.#ledger = quorumState.ledger && new LedgerDraft(quorumState.ledger);
     this.#doubtful = basis.expiry.isUnconfirmed?.() === true ? new Set() : undefined;
     this.#newest = quorumState.version ?? ballotAt(0);
     this.#needsDecision = !quorumState.isAgreed;
@@ -167,7 +135,16 @@ export class Draft {
 
   /** Whether the effects hold only once a proposal is decided, even an empty one. */
   get needsDecision(): boolean {
-    return this.#needsDecision;
+    return this.#needsDecision || this.#ledger?.isChanged === true;
+  }
+
+  get ledger(): LedgerDraft {
+    return (this.#ledger ??= new LedgerDraft(undefined));
+  }
+
+  /** The ledger to propose. */
+  encodedLedger(): Uint8Array | undefined {
+    return this.#ledger?.encode();
   }
 
   /** Whether the draft has compared an expiry with the clock. */
@@ -195,47 +172,139 @@ export class Draft {
   }
 
   /** Runs a command. A write gives `version` to its records. */
-  run(command: Command, version: Version): Effect {
+  run(command: Exclude<Command, { kind: 'step' }>, version: Version): Effect {
     if (command.kind === 'write') return this.#write(command, version);
-    const refusal = this.#refuseUnconfirmed(command);
-    if (refusal !== undefined) return refusal;
-    if (command.kind === 'scan') return { kind: 'scanned', snapshot: this.#snapshot };
-    if (command.kind === 'snapshot') {
-      const entries = command.keys.map((key) => this.#stateOf(key, command.keysOnly));
-      const { defaultTtlMs, quorumState } = this.#basis;
-      const nowMs = this.#nowMs();
-      // After the clocks were set back, the watermark is ahead of them, and would fail every WATCH.
-      const purgedUntilMs = Math.max(
-        0,
-        Math.min(quorumState.watermarkMs, nowMs - LIMITS.clientTotalMs),
-      );
-      return {
-        kind: 'snapshot',
-        snapshot: { nowMs, defaultTtlMs, purgedUntilMs, entries },
-      };
+    if (command.kind === 'settle') {
+      this.#needsDecision = true;
+      return { kind: 'settled' };
     }
-    if (command.kind === 'read')
-      return {
-        kind: 'read',
-        record: this.recordOf(command.key),
-        found: this.#liveOf(command.key) !== undefined,
-      };
-    this.#needsDecision = true;
-    return { kind: 'settled' };
+    if (command.kind === 'scan') {
+      const by = this.#ledger?.writerOf(command.range.prefix);
+      return by ? { kind: 'blocked', by } : { kind: 'scanned', snapshot: this.#snapshot };
+    }
+    const reads = keysReadBy(command);
+    const by = this.#ledger?.blockerOf({ reads, writes: [] });
+    if (by !== undefined) return { kind: 'blocked', by };
+    const refusal = this.refuseUnconfirmed(reads);
+    if (refusal !== undefined) return refusal;
+    if (command.kind === 'snapshot')
+      return { kind: 'snapshot', snapshot: this.snapshotOf(command.keys, command.keysOnly) };
+    const { key } = command;
+    return { kind: 'read', record: this.recordOf(key), found: this.liveOf(key) !== undefined };
+  }
+
+  snapshotOf(keys: readonly Uint8Array[], keysOnly: boolean): PartitionSnapshot {
+    const entries = keys.map((key) => this.#stateOf(key, keysOnly));
+    const { defaultTtlMs, quorumState } = this.#basis;
+    const nowMs = this.nowMs();
+    // After the clocks were set back, the watermark is ahead of them, and would fail every WATCH.
+    const purgedUntilMs = Math.max(
+      0,
+      Math.min(quorumState.watermarkMs, nowMs - LIMITS.clientTotalMs),
+    );
+    return { nowMs, defaultTtlMs, purgedUntilMs, entries };
   }
 
   /** Refuses a command that would start or end a lifetime by an unconfirmed clock. */
-  #refuseUnconfirmed(command: Command): Effect | undefined {
+  refuseUnconfirmed(
+    reads: readonly Uint8Array[],
+    writes?: readonly TransactionWrite[],
+    id?: Uint8Array,
+  ): Effect | undefined {
     const doubtful = this.#doubtful;
     if (doubtful === undefined) return undefined;
-    const refused = (what: string): Effect => ({ kind: 'refused', error: unconfirmedClock(what) });
-    if (keysReadBy(command).some((key) => doubtful.has(byteText(key))))
-      return refused('cannot tell whether a value has expired');
-    if (command.kind !== 'write') return undefined;
-    if (isUserId(command.id)) return refused('cannot tell how long to keep the id');
+    if (reads.some((key) => doubtful.has(byteText(key)))) return this.refuseToJudge();
+    if (id !== undefined && isUserId(id)) return unconfirmed('cannot tell how long to keep the id');
     const isTimed = (write: TransactionWrite): boolean =>
       write.kind !== 'delete' && (this.#hasPassed(write) || this.#ttlOf(write) !== undefined);
-    return command.writes.some(isTimed) ? refused('cannot set an expiry') : undefined;
+    return writes?.some(isTimed) === true ? unconfirmed('cannot set an expiry') : undefined;
+  }
+
+  /** Refuses to compare an expiry with an unconfirmed clock. */
+  refuseToJudge(): Effect | undefined {
+    return this.#doubtful && unconfirmed('cannot tell whether a value has expired');
+  }
+
+  /** The receipt of so old a request may be gone, so running it could apply it twice. */
+  refuseTooOld({ ms }: Version): Effect | undefined {
+    const { nowMs } = this.#basis;
+    if (nowMs < ms + SERIAL_LIMITS.retryMs) return undefined;
+    return { kind: 'refused', error: tooOld(ms, nowMs) };
+  }
+
+  receiptOf(id: Uint8Array): Receipt | undefined {
+    const known = this.#receipts.get(byteText(id));
+    if (known === undefined || !isUserId(id)) return known;
+    return this.#basis.expiry.earliestMs() < known.untilMs ? known : undefined;
+  }
+
+  /**
+   * Returns the receipt that a call needs, if any. A user's id gets one, unless its function will run
+   * again or wrote nothing. A generated id needs one if the write applied, or if another attempt may
+   * still run and must get the same refusal.
+   */
+  receiptFor(
+    { id, hash, call, isRetry, isBody }: Call,
+    { version, result, hasWrites }: CallEnd,
+    fromMs?: number,
+  ): Receipt | undefined {
+    if (!isUserId(id)) {
+      const isNeeded = hasWrites && (isRetry || refusalCodeOf(result) === undefined);
+      const untilMs = call.ms + SERIAL_LIMITS.retryMs;
+      return isNeeded ? { id, version, hash, untilMs, result } : undefined;
+    }
+    if (isBody && (!hasWrites || refusalCodeOf(result) === 'KV_CONDITION_FAILED')) return undefined;
+    const untilMs = (fromMs ?? this.#basis.expiry.latestMs()) + SERIAL_LIMITS.userIdMs;
+    return { id, version, hash, untilMs, result: withCall(result, call) };
+  }
+
+  store(receipt: Receipt): void {
+    this.#receipts.set(byteText(receipt.id), receipt);
+    this.receipts.push(receipt);
+    this.#needsDecision = true;
+  }
+
+  /** Returns the error of the first condition that does not hold. */
+  refusalBy(conditions: readonly Condition[]): KvError | undefined {
+    return conditionsRefusal(
+      conditions,
+      (key) => this.liveOf(key),
+      (key) => this.#tombstoneOf(key),
+    );
+  }
+
+  /** Returns the version for a lone addition, which keeps its counter's origin. */
+  versionOfSum({ writes }: Transaction, issued: Version): Version {
+    const counter = this.liveOf(writes[0]!.key);
+    return counter ? withOrigin(issued, originOf(counter.version)) : issued;
+  }
+
+  /** Computes what a write stores. A time to live counts from `fromMs`, or else from now. */
+  finalOf(
+    write: TransactionWrite,
+    fromMs?: number,
+  ): (FinalWrite & { readonly sum: bigint | undefined }) | KvError {
+    const { key, originMs } = write;
+    if (write.kind === 'delete' || this.#hasPassed(write))
+      return { key, value: undefined, expiresAtMs: undefined, originMs, sum: undefined };
+    const expiresAtMs = this.#expiryOf(write, fromMs);
+    if (write.kind === 'put')
+      return { key, value: write.value, expiresAtMs, originMs, sum: undefined };
+    const sum = sumOf(write, this.liveOf(key)?.value);
+    if (sum instanceof KvError) return sum;
+    return { key, value: utf8Encode(`${sum}`), expiresAtMs, originMs, sum };
+  }
+
+  apply(writes: readonly FinalWrite[], version: Version): void {
+    for (const { key, value, expiresAtMs, originMs } of writes) {
+      const tombstone = value === undefined;
+      this.#put(key, {
+        version: tombstone || originMs === undefined ? version : withOrigin(version, originMs),
+        tombstone,
+        expiresAtMs,
+        value: value ?? NO_VALUE,
+      });
+    }
   }
 
   #learn(receipts: readonly Receipt[]): void {
@@ -278,11 +347,12 @@ export class Draft {
   #noteExpiry(key: Uint8Array, record: StoredRecord): void {
     const { expiresAtMs, version } = record;
     if (expiresAtMs === undefined || expiresAtMs <= this.#passedEverywhereMs()) return;
-    if (isDecidedExpiry(record) || effectiveView(record, this.#nowMs()) === 'found') return;
+    if (isDecidedExpiry(record) || effectiveView(record, this.nowMs()) === 'found') return;
     if (this.#doubtful !== undefined && !record.tombstone) {
       this.#doubtful.add(byteText(key));
       return;
     }
+    if (this.#ledger?.delaysExpiry(key) === true) return;
     this.#expired.push({ key, expiresAtMs });
     this.#needsDecision = true;
     // The tombstone has the lowest writer, so it needs a later timestamp than the value.
@@ -297,7 +367,7 @@ export class Draft {
     this.#newest = higherOf(version, this.#newest);
   }
 
-  #liveOf(key: Uint8Array): StoredRecord | undefined {
+  liveOf(key: Uint8Array): StoredRecord | undefined {
     const record = this.recordOf(key);
     const atMs = record?.expiresAtMs === undefined ? 0 : this.#passedEverywhereMs();
     return record && effectiveView(record, atMs) === 'found' ? record : undefined;
@@ -306,16 +376,17 @@ export class Draft {
   /** A time that every clock has passed: the purge watermark, less the lead of the hybrid clock. */
   #passedEverywhereMs(): number {
     const { quorumState, nowMs } = this.#basis;
-    return quorumState.watermarkMs - Math.max(0, nowMs - this.#nowMs());
+    return quorumState.watermarkMs - Math.max(0, nowMs - this.nowMs());
   }
 
-  #nowMs(): number {
+  nowMs(): number {
     const { expiry } = this.#basis;
-    return (this.#passedMs ??= this.#doubtful ? expiry.latestMs() : expiry.earliestMs());
+    this.#passedMs ??= this.#doubtful ? expiry.latestMs() : expiry.earliestMs();
+    return Math.max(this.#passedMs, this.#atLeastMs);
   }
 
   #stateOf(key: Uint8Array, keysOnly: boolean): KeyState {
-    const live = this.#liveOf(key);
+    const live = this.liveOf(key);
     return {
       found: live !== undefined,
       value: keysOnly ? undefined : live?.value,
@@ -334,69 +405,49 @@ export class Draft {
   }
 
   #write(write: Write, issued: Version): Effect {
-    const { id, hash, call } = write;
-    const { nowMs, expiry } = this.#basis;
-    const name = byteText(id);
-    const known = this.#receipts.get(name);
-    if (known !== undefined && (!isUserId(id) || expiry.earliestMs() < known.untilMs))
-      return repeatOf(write, known);
-    // The receipt of so old a request may be gone, so running it could apply it twice.
-    if (call.ms + SERIAL_LIMITS.retryMs <= nowMs)
-      return { kind: 'refused', error: tooOld(call.ms, nowMs) };
-    const refusal = this.#refuseUnconfirmed(write);
-    if (refusal !== undefined) return refusal;
-    const counter = isAddition(write) ? this.#liveOf(write.writes[0]!.key) : undefined;
-    const version = counter ? withOrigin(issued, originOf(counter.version)) : issued;
-    const result =
-      conditionsRefusal(
-        write.conditions,
-        (key) => this.#liveOf(key),
-        (key) => this.#tombstoneOf(key),
-      ) ?? this.#apply(write.writes, version);
-    const untilMs = isUserId(id)
-      ? expiry.latestMs() + SERIAL_LIMITS.userIdMs
-      : call.ms + SERIAL_LIMITS.retryMs;
-    const isRefused = result instanceof KvError;
-    // A user's id always gets a receipt. A generated id needs one if the write applied, or if
-    // another attempt may still run and must get the same refusal.
-    if (isUserId(id) || (write.writes.length > 0 && (write.isRetry || !isRefused))) {
-      const encoded = encodeResult(result, isUserId(id) ? call : undefined);
-      const receipt = { id, version, hash, untilMs, result: encoded };
-      this.#receipts.set(name, receipt);
-      this.receipts.push(receipt);
-      this.#needsDecision = true;
-    }
-    return isRefused
-      ? { kind: 'refused', error: result }
-      : { kind: 'written', version, sums: result, untilMs, isRepeat: false };
+    const effect = this.#runWrite(write, issued);
+    if (effect.kind !== 'blocked') this.#ledger?.endTurn(write.turn);
+    return effect;
   }
 
-  /** Applies all writes and returns their sums, or applies none. */
-  #apply(writes: readonly TransactionWrite[], version: Version): readonly bigint[] | KvError {
+  #runWrite(write: Write, issued: Version): Effect {
+    const { id, writes } = write;
+    const known = this.receiptOf(id);
+    if (known !== undefined) return repeatOf(write, known);
+    const intent = this.#ledger?.blockerOf({ reads: keysReadIn(write), writes, id });
+    if (intent !== undefined) return { kind: 'blocked', by: intent };
+    const refusal =
+      this.refuseTooOld(write.call) ??
+      (this.#doubtful && this.refuseUnconfirmed(keysReadIn(write), writes, id));
+    if (refusal !== undefined) return refusal;
+    const version = isAddition(write) ? this.versionOfSum(write, issued) : issued;
     const sums: bigint[] = [];
-    const contents: RecordContent[] = [];
-    for (const write of writes) {
-      if (write.kind === 'delete' || this.#hasPassed(write)) {
-        contents.push({ version, tombstone: true, expiresAtMs: undefined, value: NO_VALUE });
-        continue;
-      }
-      const expiresAtMs = this.#expiryOf(write);
-      let value = write.kind === 'put' ? write.value : NO_VALUE;
-      if (write.kind === 'add') {
-        const sum = sumOf(write, this.#liveOf(write.key)?.value);
-        if (sum instanceof KvError) return sum;
-        sums.push(sum);
-        value = utf8Encode(`${sum}`);
-      }
-      contents.push({
-        version: write.originMs === undefined ? version : withOrigin(version, write.originMs),
-        tombstone: false,
-        expiresAtMs,
-        value,
-      });
+    const finals = this.refusalBy(write.conditions) ?? this.#finalsOf(writes, sums);
+    const isRefused = finals instanceof KvError;
+    if (!isRefused) {
+      const reserved = this.#ledger?.holderOf(
+        writes.map(({ key }) => key),
+        write.turn,
+      );
+      if (reserved !== undefined) return { kind: 'blocked', by: reserved };
+      this.apply(finals, version);
     }
-    for (const [at, { key }] of writes.entries()) this.#put(key, contents[at]!);
-    return sums;
+    const result = encodeResult(isRefused ? finals : sums);
+    const receipt = this.receiptFor(write, { version, result, hasWrites: writes.length > 0 });
+    if (receipt !== undefined) this.store(receipt);
+    if (isRefused) return { kind: 'refused', error: finals };
+    return { kind: 'written', version, sums, untilMs: receipt?.untilMs ?? 0, isRepeat: false };
+  }
+
+  #finalsOf(writes: readonly TransactionWrite[], sums: bigint[]): readonly FinalWrite[] | KvError {
+    const finals: FinalWrite[] = [];
+    for (const write of writes) {
+      const final = this.finalOf(write);
+      if (final instanceof KvError) return final;
+      if (final.sum !== undefined) sums.push(final.sum);
+      finals.push(final);
+    }
+    return finals;
   }
 
   #put(key: Uint8Array, content: RecordContent): void {
@@ -408,22 +459,25 @@ export class Draft {
 
   #hasPassed(write: TransactionWrite): boolean {
     const expiresAtMs = write.kind === 'put' ? write.expiresAtMs : undefined;
-    return typeof expiresAtMs === 'number' && expiresAtMs <= this.#nowMs();
+    return typeof expiresAtMs === 'number' && expiresAtMs <= this.nowMs();
   }
 
-  #expiryOf(write: Exclude<TransactionWrite, { kind: 'delete' }>): number | undefined {
+  #expiryOf(
+    write: Exclude<TransactionWrite, { kind: 'delete' }>,
+    fromMs: number | undefined,
+  ): number | undefined {
     if (write.kind === 'put' && write.expiresAtMs !== undefined)
       return write.expiresAtMs === 'never' ? undefined : write.expiresAtMs;
     const ttlMs = this.#ttlOf(write);
     if (ttlMs !== undefined)
-      return expiryOf(ttlMs, (this.#fromMs ??= this.#basis.expiry.latestMs()));
-    return write.kind === 'add' ? this.#liveOf(write.key)?.expiresAtMs : undefined;
+      return expiryOf(ttlMs, fromMs ?? (this.#fromMs ??= this.#basis.expiry.latestMs()));
+    return write.kind === 'add' ? this.liveOf(write.key)?.expiresAtMs : undefined;
   }
 
   /** Returns the time to live that a write starts. A counter keeps its expiry by default. */
   #ttlOf(write: Exclude<TransactionWrite, { kind: 'delete' }>): number | undefined {
     if (write.kind === 'put' && write.expiresAtMs !== undefined) return undefined;
-    const hasCounter = write.kind === 'add' && this.#liveOf(write.key) !== undefined;
+    const hasCounter = write.kind === 'add' && this.liveOf(write.key) !== undefined;
     return write.ttlMs ?? (hasCounter ? undefined : this.#basis.defaultTtlMs);
   }
 
@@ -433,7 +487,12 @@ export class Draft {
   }
 }
 
-function repeatOf({ hash, call }: Write, receipt: Receipt): Effect {
+function unconfirmed(what: string): Effect {
+  return { kind: 'refused', error: unconfirmedClock(what) };
+}
+
+/** Returns the effect of a call whose id has a receipt. */
+export function repeatOf({ hash, call }: Call, receipt: Receipt): Effect {
   if (hash.hi !== receipt.hash.hi || hash.lo !== receipt.hash.lo) {
     const message =
       'the id was already used for a different request: repeat that request exactly, or choose a new id';

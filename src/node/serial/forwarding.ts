@@ -1,15 +1,17 @@
 import { KvError, type ErrorCode } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import type { DataReply } from '../../core/messages.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { isWrite, type ClientRequest, type ClientResult } from '../../core/operations.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
+import type { Step, StepResult } from '../../core/serial/steps.js';
 import { OperationTimer } from '../routing/operation-timers.js';
 import { provesNotApplied } from '../routing/replica-outcome.js';
 import { withOutcome } from './round-failure.js';
 import { noteOf, type ProposerParts } from './round.js';
 import { votersOf } from './voters.js';
 
-type Done = (result: ClientResult | KvError) => void;
+type Done<T = ClientResult> = (result: T | KvError) => void;
 
 /** Errors that follow from the partition's state, and are the same on every coordinator. */
 const REFUSALS: ReadonlySet<ErrorCode> = new Set([
@@ -23,10 +25,13 @@ const REFUSALS: ReadonlySet<ErrorCode> = new Set([
 const ASK_MS = LIMITS.silentReplicaMs / 2;
 
 /** A request that another owner should coordinate. */
-export interface ForwardRoute {
-  readonly nodeId: NodeId;
+export interface ForwardRoute extends Owner {
   /** Safe to run more than once, because the network may deliver a message twice. */
   readonly request: ClientRequest;
+}
+
+interface Owner {
+  readonly nodeId: NodeId;
   /** The owner is only preferred, so this node may still coordinate if that owner fails. */
   readonly isOptional: boolean;
   /** No quorum is alive without that owner, so going around it would only start a rivalry. */
@@ -35,9 +40,23 @@ export interface ForwardRoute {
 
 interface ForwardingQuery {
   readonly address: PartitionAddress;
-  readonly request: ClientRequest;
   /** This node's disk hangs, so its ballots would lose to all others. */
   readonly avoidsSelf: boolean;
+}
+
+/** Returns the route of a client's request, or undefined if this node coordinates it. @throws KvError */
+export function forwardingOf(
+  parts: ProposerParts,
+  namespace: Namespace,
+  query: ForwardingQuery & { readonly request: ClientRequest },
+): ForwardRoute | undefined {
+  const route = ownerOf(parts, namespace, query);
+  if (route === undefined) return undefined;
+  const { request } = query;
+  if (!isWrite(request)) return { request, ...route };
+  const stamped = { ...request, version: request.version ?? parts.context.hlc.issue('order') };
+  const repeatable = stamped.kind === 'transact' ? { ...stamped, isRetry: true } : stamped;
+  return { request: repeatable, ...route };
 }
 
 /**
@@ -48,14 +67,14 @@ interface ForwardingQuery {
  * coordinators then share one queue, and stop cancelling each other's ballots.
  * @throws KvError
  */
-export function forwardingOf(
+export function ownerOf(
   { context, contended, failedOwners }: ProposerParts,
   { home }: Namespace,
-  { address, request, avoidsSelf }: ForwardingQuery,
-): ForwardRoute | undefined {
+  { address, avoidsSelf }: ForwardingQuery,
+): Owner | undefined {
   const isContended = avoidsSelf || contended.has(address);
   if (home === undefined && !isContended) return undefined;
-  const { router, plans, metadata, hlc, clock } = context;
+  const { router, plans, metadata, clock } = context;
   const { members = [], maintenance = [] } = metadata.current()?.metadata ?? {};
   const ownDc = members.find(({ nodeId }) => nodeId === router.ownId)?.dc;
   const isOptional = home === undefined || home === ownDc;
@@ -76,15 +95,11 @@ export function forwardingOf(
           (router.silentAtMs(nodeId) > clock.monotonicMs() || needs(nodeId))),
   )?.nodeId;
   if (first === undefined || first === router.ownId) return undefined;
-  const route = { nodeId: first, isOptional, isNeeded: needs(first) };
-  if (!isWrite(request)) return { request, ...route };
-  const stamped = { ...request, version: request.version ?? hlc.issue('order') };
-  const repeatable = stamped.kind === 'transact' ? { ...stamped, isRetry: true } : stamped;
-  return { request: repeatable, ...route };
+  return { nodeId: first, isOptional, isNeeded: needs(first) };
 }
 
 /** Whether another coordinator might succeed where one returned this. */
-export function isFailure(result: ClientResult | KvError): result is KvError {
+export function isFailure(result: unknown): result is KvError {
   return result instanceof KvError && !REFUSALS.has(result.code);
 }
 
@@ -92,7 +107,7 @@ export function isFailure(result: ClientResult | KvError): result is KvError {
  * Runs a forwarded request, and runs it again if its coordinator falls silent. A failure waits for
  * both attempts, because the other may still apply.
  */
-export function hedgeForward(
+export function hedgeForward<T>(
   { context: { router, timers, clock, hedging, hlc, metadata } }: ProposerParts,
   {
     nodeId,
@@ -102,14 +117,14 @@ export function hedgeForward(
   }: {
     readonly nodeId: NodeId;
     readonly address: PartitionAddress;
-    readonly first: (done: Done) => void;
-    readonly again: (done: Done) => void;
+    readonly first: (done: Done<T>) => void;
+    readonly again: (done: Done<T>) => void;
   },
-  done: Done,
+  done: Done<T>,
 ): void {
   let pending = 1;
   let failure: KvError | undefined;
-  const end: Done = (result) => {
+  const end: Done<T> = (result) => {
     if (pending === 0) return;
     timers.cancel(timer);
     pending = isFailure(result) ? pending - 1 : 0;
@@ -154,6 +169,38 @@ export function hedgeForward(
   watch();
 }
 
+/** Sends a step to an owner of its partition. Calls `done` exactly once, by the deadline. */
+export function forwardStep(
+  { context: { router, metadata, clock }, counters }: ProposerParts,
+  task: {
+    readonly nodeId: NodeId;
+    readonly address: PartitionAddress;
+    readonly step: Step;
+    readonly deadlineMs: number;
+  },
+  done: Done<StepResult>,
+): void {
+  const { nodeId, address, step, deadlineMs } = task;
+  const { namespace, partition: key } = address;
+  const epoch = metadata.current()?.metadata.epoch ?? 0;
+  const request = { kind: 'serial', epoch, namespace, key, body: { kind: 'step', step } } as const;
+  counters.forwarded.inc();
+  router.send(nodeId, { request, remainingMs: deadlineMs - clock.monotonicMs() }, (reply) => {
+    if (reply.kind === 'serial' && reply.body.kind === 'stepped') done(reply.body.result);
+    else if (reply.kind === 'failed' && reply.code === 'KV_CONTENDED')
+      done(new KvError(reply.code, reply.message, { reason: 'contention' }));
+    else done(forwardFailure(router.nameOf(nodeId), reply));
+  });
+}
+
+function forwardFailure(name: string, reply: DataReply): KvError {
+  return new KvError(
+    'KV_UNAVAILABLE',
+    `unavailable: forwarding to ${name}, which coordinates the partition, failed (${noteOf(reply)})`,
+    { hints: ['kv status'] },
+  );
+}
+
 /** Sends a request to its coordinator. Calls `done` exactly once, by the deadline. */
 export function forward(
   { context: { router, metadata, clock }, counters }: ProposerParts,
@@ -180,13 +227,8 @@ export function forward(
       return;
     }
     const name = router.nameOf(nodeId);
-    const error = new KvError(
-      'KV_UNAVAILABLE',
-      `unavailable: forwarding to ${name}, which coordinates the partition, failed (${noteOf(reply)})`,
-      { hints: ['kv status'] },
-    );
     const mayApply =
       isWrite(request) && !provesNotApplied({ kind: 'replied', name, reply, tookMs: 0 });
-    done(withOutcome(error, mayApply));
+    done(withOutcome(forwardFailure(name, reply), mayApply));
   });
 }

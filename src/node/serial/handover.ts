@@ -30,7 +30,7 @@ import type { HandoverScope, StateHandover } from './state-handover.js';
 export interface HandoverParts {
   readonly context: OperationContext;
   readonly clock: ReceiptClock;
-  readonly coordinator: Pick<SerialCoordinator, 'settle' | 'carry'>;
+  readonly coordinator: Pick<SerialCoordinator, 'settle' | 'carry' | 'endIntents'>;
 }
 
 type ListingKind = 'list-heads' | 'list-receipts';
@@ -58,12 +58,12 @@ export class Handover implements StateHandover {
     this.#scope = scope;
   }
 
-  async finishOpen(lostPlaces: readonly number[]): Promise<void> {
+  async finishOpen(lostPlaces: readonly number[]): Promise<boolean> {
     const { partners, isTransfer, isPurge, isWhole } = this.#scope;
     const lost = lostPlaces.map((place) => partners[place]!);
     const isRecovery = isWhole && lost.length > 0;
     this.#isCopied = isTransfer || isRecovery;
-    if (!this.#isCopied && !isPurge) return;
+    if (!this.#isCopied && !isPurge) return true;
     const lostMs = isRecovery ? await this.#waitOutLostBallots(lost) : 0;
     const fenceMs = Math.max(lostMs, isTransfer ? await this.#fetchFenceMs() : 0);
     // Every owner lists a hot partition. It is settled once, after all of them have their fence.
@@ -72,9 +72,19 @@ export class Handover implements StateHandover {
       for await (const partitions of this.#listOpenOn(nodeId, fenceMs))
         for (const partition of partitions)
           open.set(byteText(partition), new Uint8Array(partition));
-    await eachAtOnce([...open.values()], SERIAL_LIMITS.settlesAtOnce, (partition) =>
-      this.#settleOrCarry(partition),
-    );
+    let mayPurge = true;
+    await eachAtOnce([...open.values()], SERIAL_LIMITS.settlesAtOnce, async (partition) => {
+      // An intent's records may get a version below the watermark. Ending it needs intact quorums,
+      // which may be waiting for this repair.
+      if (isPurge && mayPurge && !(await this.#endIntents(partition))) mayPurge = false;
+      await this.#settleOrCarry(partition);
+    });
+    return mayPurge;
+  }
+
+  async #endIntents(partition: Uint8Array): Promise<boolean> {
+    const ending = this.#parts.coordinator.endIntents(this.#scope.namespace, partition);
+    return (await ending.catch(expected)) === undefined;
   }
 
   async #settleOrCarry(partition: Uint8Array): Promise<void> {

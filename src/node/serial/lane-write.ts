@@ -3,6 +3,7 @@ import type { OpenProposal, Proposal, Receipt, Vote } from '../../core/serial/se
 import {
   encodeHead,
   encodeOpen,
+  encodePending,
   encodeReceipt,
   recordOffsets,
   STATE_KIND,
@@ -35,6 +36,8 @@ export class LaneWrite implements SystemWrite {
   readonly priority = 'live';
   readonly operations: BatchOperation[] = [];
   records: readonly DecidedRecord[] | undefined = undefined;
+  /** The head's ledger after this write. */
+  ledger: Uint8Array | undefined;
   readonly #parts: LaneWriteParts;
   readonly #lane: Lane;
   /** The receipts that the head keeps after this write. */
@@ -47,6 +50,7 @@ export class LaneWrite implements SystemWrite {
     this.#parts = parts;
     this.#lane = lane;
     this.#kept = lane.kept;
+    this.ledger = lane.ledger;
   }
 
   /**
@@ -56,7 +60,7 @@ export class LaneWrite implements SystemWrite {
    */
   commit(vote: Vote, proposal: Proposal, { isFollowed = false }): void {
     const { address, head, open, openRecords } = this.#lane;
-    const { receipts } = proposal;
+    const { receipts, ledger } = proposal;
     const known = proposal === open?.proposal ? openRecords : undefined;
     const records = known ?? verifyRecords(address, proposal.records);
     this.records = this.records === undefined ? records : [...this.records, ...records];
@@ -70,12 +74,13 @@ export class LaneWrite implements SystemWrite {
     const mayKeep = ({ id }: Receipt): boolean =>
       isUserId(id) || timeOfId(id) <= vote.version.ms + SERIAL_LIMITS.keptLeadMs;
     const keepsReceipts = !this.#isRewritten && receipts.every(mayKeep) && this.#isUpgraded();
-    this.#putHead({ ballot: vote.ballot, version: vote.version, receipts, written, keepsReceipts });
+    const { ballot, version } = vote;
+    this.#putHead({ ballot, version, receipts, written, keepsReceipts, ledger });
   }
 
   /** Adds the head of another owner, whose records this replica has. */
-  adopt({ ballot, version }: Vote, { receipts, written }: Head): void {
-    this.#putHead({ ballot, version, receipts, written, keepsReceipts: false });
+  adopt({ ballot, version }: Vote, { receipts, written, ledger }: Head): void {
+    this.#putHead({ ballot, version, receipts, written, keepsReceipts: false, ledger });
   }
 
   removeHead(): void {
@@ -117,10 +122,20 @@ export class LaneWrite implements SystemWrite {
     const key = stateKey(STATE_KIND.head, this.#lane.address);
     this.#storeKept();
     this.operations.push({ type: 'put', key, value: encodeHead(key, head) });
+    if ((head.ledger === undefined) !== (this.ledger === undefined)) this.#markPending(head);
+    this.ledger = head.ledger;
     for (const receipt of head.receipts)
       // A user's id outlives its head. Kept receipts are read again, which saves their memory.
       if (head.keepsReceipts === true && !isUserId(receipt.id)) this.#kept = undefined;
       else this.#putReceipt(receipt);
+  }
+
+  /** Lets the next start find the heads with a ledger without reading the others. */
+  #markPending({ ledger }: Head): void {
+    const key = stateKey(STATE_KIND.pending, this.#lane.address);
+    this.operations.push(
+      ledger === undefined ? { type: 'del', key } : { type: 'put', key, value: encodePending(key) },
+    );
   }
 
   #storeKept(): void {

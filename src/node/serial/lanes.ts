@@ -19,6 +19,16 @@ export function nameOf({ namespace, partition }: Omit<PartitionAddress, 'token'>
   return `${namespace} ${byteText(partition)}`;
 }
 
+/** A lane's votes, and the ledger of its head. */
+interface LaneState extends AcceptorState {
+  readonly ledger: Uint8Array | undefined;
+}
+
+/** A ledger keeps its lane in memory, so a small one counts for that. */
+function chargeOf(ledger: Uint8Array | undefined): number {
+  return ledger === undefined ? 0 : Math.max(1024, ledger.length);
+}
+
 /** One partition on a replica. Requests take turns, so none overtakes an unsynced accept. */
 export class Lane implements AcceptorState {
   readonly name: string;
@@ -29,6 +39,8 @@ export class Lane implements AcceptorState {
   /** The newest commit, valid once `isLoaded` is set. Like `open`, it shows only durable state. */
   head: Vote | undefined = undefined;
   open: OpenProposal | undefined = undefined;
+  /** The head's ledger, valid once `isLoaded` is set. */
+  ledger: Uint8Array | undefined = undefined;
   isLoaded = false;
   /** The receipts that only the head stores. Undefined if the head must be read for them. */
   kept: readonly Receipt[] | undefined = undefined;
@@ -47,6 +59,14 @@ export class Lane implements AcceptorState {
     this.name = name;
     this.address = address;
     this.promised = promised;
+  }
+
+  /** The ledger of the last vote. */
+  get lastLedger(): Uint8Array | undefined {
+    const { open, head } = this;
+    return open !== undefined && isAbove(open.ballot, head?.ballot)
+      ? open.proposal.ledger
+      : this.ledger;
   }
 
   get isBusy(): boolean {
@@ -94,7 +114,7 @@ export class Lane implements AcceptorState {
   }
 }
 
-/** A replica's lanes: all that are busy or unsettled, and a cache of the others. */
+/** A replica's lanes: all that are busy, unsettled or have a ledger, and a cache of the others. */
 export class Lanes {
   readonly #lanes = new ChurnMap<string, Lane>();
   readonly #unsettled = new ChurnMap<Lane, number>();
@@ -105,6 +125,33 @@ export class Lanes {
   #evicted = ballotAt(0);
   #evictAt: number = SERIAL_LIMITS.lanes;
   #openBytes = 0;
+  readonly #pending = new Set<Lane>();
+  #ledgerBytes = 0;
+  /** Called after a change of a lane whose last vote had a ledger. */
+  onLedger: ((lane: Lane) => void) | undefined;
+
+  /** The lanes whose head has a ledger. */
+  get pending(): ReadonlySet<Lane> {
+    return this.#pending;
+  }
+
+  get ledgerBytes(): number {
+    return this.#ledgerBytes;
+  }
+
+  /** Returns the lanes that are unsettled or have a ledger. */
+  unfinished(): Iterable<Lane> {
+    return new Set([...this.#unsettled.keys(), ...this.#pending]);
+  }
+
+  /** Records the ledger of a lane's durable head. */
+  setLedger(lane: Lane, ledger: Uint8Array | undefined): void {
+    if (lane.isDropped || ledger === lane.ledger) return;
+    this.#ledgerBytes += chargeOf(ledger) - chargeOf(lane.ledger);
+    lane.ledger = ledger;
+    if (ledger === undefined) this.#pending.delete(lane);
+    else this.#pending.add(lane);
+  }
 
   /** The lanes with an open proposal or damaged state, and since when, in monotonic time. */
   get unsettled(): Pick<ChurnMap<Lane, number>, 'size' | 'get' | 'keys'> {
@@ -137,8 +184,10 @@ export class Lanes {
   }
 
   /** Records a lane's new durable state. */
-  update(lane: Lane, { head, open }: AcceptorState, nowMs: number): void {
+  update(lane: Lane, { head, open, ledger }: LaneState, nowMs: number): void {
     if (lane.isDropped) return;
+    const hadLedger = lane.lastLedger !== undefined;
+    this.setLedger(lane, ledger);
     this.#openBytes += proposalBytes(open?.proposal) - proposalBytes(lane.open?.proposal);
     if (open?.proposal !== lane.open?.proposal) lane.openRecords = undefined;
     lane.head = head;
@@ -147,6 +196,7 @@ export class Lanes {
     if (head !== undefined && !isAbove(lane.promised, head.ballot)) lane.promised = head.ballot;
     if (open === undefined && lane.damagedBelow === undefined) this.#unsettled.delete(lane);
     else this.#unsettled.set(lane, nowMs);
+    if (hadLedger) this.onLedger?.(lane);
   }
 
   /**
@@ -160,7 +210,7 @@ export class Lanes {
   }
 
   #isIdle(lane: Lane): boolean {
-    return !lane.isBusy && this.#unsettled.get(lane) === undefined;
+    return !lane.isBusy && lane.ledger === undefined && this.#unsettled.get(lane) === undefined;
   }
 
   /**
@@ -171,6 +221,7 @@ export class Lanes {
     for (const [name, lane] of this.#lanes) {
       if (isOwned(lane.address)) continue;
       this.#openBytes -= proposalBytes(lane.open?.proposal);
+      this.setLedger(lane, undefined);
       this.#unsettled.delete(lane);
       this.#lanes.delete(name);
       lane.isDropped = true;

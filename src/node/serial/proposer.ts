@@ -1,78 +1,38 @@
 import { expected, type KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { higherOf, isAbove, isSame, proposalToFinish } from '../../core/serial/paxos-rules.js';
-import type { OfferBasis, PartitionRange } from '../../core/serial/serial-messages.js';
+import { isSameIntent, type Intent } from '../../core/serial/ledger.js';
+import type { OfferBasis } from '../../core/serial/serial-messages.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
 import { transactionBytes } from '../../core/transaction.js';
 import { withOrigin } from '../../core/version/origin.js';
 import type { Version } from '../../core/version/version.js';
 import { pause } from '../../env/pause.js';
-import { byteText } from '../../stdx/byte-text.js';
-import type { OperationKind } from '../routing/explain.js';
 import { OperationTimer } from '../routing/operation-timers.js';
 import type { TraceRecorder } from '../routing/trace-recorder.js';
 import {
-  Draft,
-  isAddition,
-  keysReadBy,
-  type Command,
-  type DraftBasis,
-  type Effect,
-  type Fallback,
-} from './draft.js';
-import { isUserId } from './receipts.js';
-import { failureOf, isRefusedByAll, timeoutOf, withOutcome } from './round-failure.js';
+  fallbackOf,
+  hasUserId,
+  idsUntilOf,
+  keepsOrigin,
+  keysOf,
+  mayBeOffered,
+  operationOf,
+  rangeOf,
+  useOfBatch,
+  type CompletedCommand,
+  type QueuedCommand,
+  type Submission,
+} from './batch.js';
+import { idsOf, keysUsedBy, partOf, stepOf, transactionIn, type Effect } from './commands.js';
+import { Draft, type DraftBasis } from './draft.js';
+import { oldestFirst, Parking } from './parking.js';
+import type { Resolver } from './resolver.js';
+import { blockedOf, failureOf, isRefusedByAll, timeoutOf, withOutcome } from './round-failure.js';
 import { Round, type ProposerParts } from './round.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
 import { mayShrink, onlyShrinks, recordsBefore } from './shrinking.js';
-
-/** A command's effect, and the round that completed it. */
-export interface CompletedCommand {
-  readonly effect: Effect;
-  readonly round: Round;
-}
-
-export interface Submission {
-  readonly command: Command;
-  /** Monotonic time. */
-  readonly deadlineMs: number;
-  readonly trace: TraceRecorder | undefined;
-  /** Offers to take the command back. If it returns true, `done` is never called. */
-  readonly reroute?: ((mayApply: boolean) => boolean) | undefined;
-  /** Called exactly once, by the deadline. */
-  readonly done: (result: CompletedCommand | KvError) => void;
-}
-
-interface QueuedCommand {
-  readonly submission: Submission;
-  readonly sinceMs: number;
-  readonly timer: OperationTimer;
-  /** A proposal with this write has left, and may be decided whatever happens to its ballot. */
-  mayApply: boolean;
-  /** The versions that this write had in such proposals. */
-  proposed: readonly Version[];
-  /**
-   * No later command joins this one's batch, for example after a failure that may concern only one
-   * of the commands.
-   */
-  runsAlone: boolean;
-  /** An offer did not complete this command, so it runs in two rounds. */
-  needsQuorum: boolean;
-  /** A full disk has refused this write. It runs once more, as a delete, in case it only shrinks values. */
-  fullDisk?: KvError;
-  /**
-   * The first ballot that a quorum promised to this settle. Any decision at or above it completes
-   * the settle.
-   */
-  promised: Version | undefined;
-  /**
-   * The inspections left in which this settle looks for a rival's decision, before it competes
-   * again.
-   */
-  watches: number;
-  inspections: number;
-  failures: number;
-}
+import { StepDraft } from './step-draft.js';
 
 /** The commands of one ballot, with a version for each. */
 interface Ballot {
@@ -88,7 +48,6 @@ const INSPECTIONS = 2;
  * pause, finish an open proposal and decide its own.
  */
 const WATCHES = 6;
-const MAX_TIME_MS = 2 ** 48 - 1;
 const NO_VERSIONS: readonly Version[] = [];
 
 /**
@@ -100,20 +59,33 @@ export class Proposer {
   readonly #address: PartitionAddress;
   /** In arrival order. Bounded by the node's budget for client requests. */
   readonly #waiting = new Set<QueuedCommand>();
+  readonly #resolver: Resolver;
+  #parking: Parking<QueuedCommand> | undefined;
+  /** Set while every waiting command is parked. */
+  #wake: (() => void) | undefined;
   #round: Round | undefined;
   /** Consecutive ballots lost to rivals. */
   #losses = 0;
   #isSettling = false;
 
-  constructor(parts: ProposerParts, address: PartitionAddress) {
+  constructor(parts: ProposerParts, address: PartitionAddress, resolver: Resolver) {
     this.#parts = parts;
+    this.#resolver = resolver;
     this.#address = address;
   }
 
   add(submission: Submission): void {
-    const { clock, timers } = this.#parts.context;
+    const { clock, timers, hlc } = this.#parts.context;
+    const step = stepOf(submission.command);
+    if (step !== undefined && 'above' in step) hlc.observe(step.above);
     const onTimer = (): void => {
-      this.#fail(waiting, timeoutOf(operationOf(waiting), this.#round));
+      const operation = operationOf(waiting);
+      this.#fail(
+        waiting,
+        this.#parking?.has(waiting) === true
+          ? blockedOf(step === undefined ? operation : 'step')
+          : timeoutOf(operation, this.#round),
+      );
     };
     const waiting: QueuedCommand = {
       submission,
@@ -124,6 +96,7 @@ export class Proposer {
       // A ballot reads one range.
       runsAlone: submission.command.kind === 'scan',
       needsQuorum: false,
+      blocker: undefined,
       promised: undefined,
       watches: 0,
       inspections: 0,
@@ -132,13 +105,22 @@ export class Proposer {
     if (this.#waiting.size > 0) this.#parts.meter.add('contended');
     this.#waiting.add(waiting);
     timers.set(waiting.timer, submission.deadlineMs);
+    this.#wake?.();
+  }
+
+  /** Frees the parked commands whose intents are missing from a newer ledger. */
+  noteLedger(ledger: Uint8Array | undefined): void {
+    this.#parking?.freeBy(ledger);
   }
 
   /** Works until no command is waiting, then calls `onIdle` in the same turn. */
   async run(onIdle: () => void): Promise<void> {
-    for (let batch = this.#nextBatch(); batch.length > 0; batch = this.#nextBatch()) {
+    while (this.#waiting.size > 0) {
+      const batch = this.#nextBatch();
       try {
-        await this.#attempt(batch);
+        if (batch.length > 0) await this.#attempt(batch);
+        else if (this.#waiting.size > 0 && this.#isAllParked())
+          await new Promise<void>((resolve) => (this.#wake = resolve));
       } catch (error) {
         await this.#retryOrFail(batch, expected(error));
       }
@@ -149,6 +131,11 @@ export class Proposer {
   /** Fails all waiting commands at shutdown. */
   abort(error: KvError): void {
     for (const waiting of this.#waiting) this.#fail(waiting, error);
+  }
+
+  #isAllParked(): boolean {
+    for (const waiting of this.#waiting) if (this.#parking?.has(waiting) !== true) return false;
+    return true;
   }
 
   #nextBatch(): readonly QueuedCommand[] {
@@ -162,19 +149,21 @@ export class Proposer {
         waiting.timer.owner.onTimer();
         continue;
       }
+      if (this.#parking?.has(waiting) === true) continue;
       // The voters of a fallback may not form an intact quorum, so they must not serve clients.
       const isFallback = fallbackOf(waiting) !== undefined;
       if (isFallback && batch.length > 0) break;
       batch.push(waiting);
       if (waiting.runsAlone || isFallback || this.#waiting.size === 1) break;
+      const transaction = transactionIn(command);
       keys +=
         command.kind === 'write'
           ? command.conditions.length + command.writes.length
-          : Math.max(1, keysReadBy(command).length);
-      bytes += command.kind === 'write' ? transactionBytes(command) : 0;
+          : Math.max(1, keysUsedBy(command).length);
+      bytes += transaction === undefined ? 0 : transactionBytes(transaction);
       if (keys >= SERIAL_LIMITS.batchKeys || bytes >= SERIAL_LIMITS.batchBytes) break;
     }
-    return batch;
+    return this.#parking === undefined ? batch : oldestFirst(batch);
   }
 
   async #attempt(batch: readonly QueuedCommand[]): Promise<void> {
@@ -182,10 +171,14 @@ export class Proposer {
     const traces: TraceRecorder[] = [];
     const ids: Uint8Array[] = [];
     let deadlineMs = 0;
+    let hasSteps = false;
     for (const { submission } of batch) {
       deadlineMs = Math.max(deadlineMs, submission.deadlineMs);
       if (submission.trace !== undefined) traces.push(submission.trace);
       if (submission.command.kind === 'write') ids.push(submission.command.id);
+      if (submission.command.kind !== 'step') continue;
+      ids.push(...idsOf(submission.command.step));
+      hasSteps = true;
     }
     // The first write opens the cluster. After that, a joining node must receive data first.
     if (ids.length > 0 && metadata.current()?.metadata.opened !== true)
@@ -194,6 +187,7 @@ export class Proposer {
       address: this.#address,
       operation: operationOf(batch[0]!),
       fallback: fallbackOf(batch[0]!),
+      use: hasSteps ? useOfBatch(batch) : undefined,
       deadlineMs,
       traces,
     });
@@ -228,7 +222,7 @@ export class Proposer {
     for (const waiting of batch) {
       if (waiting.watches > 0) waiting.watches -= 1;
       else if (draft?.needsDecision === false && hasValidTime)
-        this.#complete(waiting, draft.run(waiting.submission.command, draft.newest), round);
+        this.#complete(waiting, this.#runEach(draft, [waiting], [draft.newest])[0]!, round);
       else waiting.inspections += draft === undefined ? 1 : INSPECTIONS;
     }
     return true;
@@ -244,11 +238,12 @@ export class Proposer {
     const versions = this.#parts.hlc.issueMany(batch.length);
     const ballot = versions[batch.length - 1]!;
     this.#round = round;
-    const onlyDeletes = ids.length > 0 && !batch.some(addsValue);
+    const use = useOfBatch(batch);
+    const onlyDeletes = ids.length > 0 && use !== 'write';
     const keys = keysOf(batch);
     const range = rangeOf(batch);
     const prepare = { kind: 'prepare', ballot, keys, ids, onlyDeletes, range } as const;
-    const basis = await round.prepare(prepare, ids.length > 0 && batch.every(mayBeOffered));
+    const basis = await round.prepare(prepare, use !== undefined && batch.every(mayBeOffered));
     if (basis === undefined) return false;
     if (round.isAlone) for (const waiting of batch) waiting.needsQuorum = true;
     const { isDecided, proposal, watermarkMs } = basis.quorumState;
@@ -295,7 +290,10 @@ export class Proposer {
     basis: DraftBasis,
     { batch, versions, prepare }: Ballot,
   ): Promise<boolean> {
-    const draft = new Draft(basis);
+    let passedMs = 0;
+    for (const { submission } of batch)
+      passedMs = Math.max(passedMs, partOf(submission.command)?.passedMs ?? 0);
+    const draft = new Draft(basis, passedMs);
     // A version with an origin has a low writer id, so it needs a later timestamp than any record.
     const lowest = batch.some(keepsOrigin) ? withOrigin(versions[0]!, 0) : versions[0]!;
     if (!isAbove(lowest, draft.newest)) {
@@ -314,21 +312,26 @@ export class Proposer {
     const live = batch.filter((waiting) => this.#waiting.has(waiting));
     const shrinking = live.find(({ fullDisk }) => fullDisk !== undefined);
     const before = shrinking && recordsBefore(shrinking.submission.command, draft);
-    const effects = live.map(({ submission: { command }, mayApply }, at) =>
-      draft.run(
-        mayApply && command.kind === 'write' ? { ...command, isRetry: true } : command,
-        versions[at]!,
-      ),
-    );
+    const effects = this.#runEach(draft, live, versions);
     if (shrinking?.fullDisk !== undefined && before !== undefined && !onlyShrinks(before, draft)) {
       this.#fail(shrinking, shrinking.fullDisk);
       return true;
     }
     // Without a proposal, no peer confirms what this node has read alone.
-    if (round.isAlone && !draft.needsDecision) return true;
+    if (round.isAlone && !draft.needsDecision) {
+      // Waiting is harmless. If this replica shows the same intent again, it may be stale.
+      for (const [at, effect] of effects.entries())
+        if (effect.kind === 'blocked' && !isSameIntent(effect.by, live[at]!.blocker))
+          this.#park(live[at]!, effect.by);
+      return true;
+    }
+    const ledger = draft.encodedLedger();
     if (draft.needsDecision) {
       const { ballot, keys, ids, onlyDeletes } = prepare;
-      const fresh = live.filter((one) => !one.mayApply && one.submission.command.kind === 'write');
+      const fresh = live.filter(
+        ({ mayApply, submission }, at) =>
+          !mayApply && submission.command.kind === 'write' && effects[at]!.kind !== 'blocked',
+      );
       for (const waiting of fresh) waiting.mayApply = true;
       const { after } = basis.quorumState;
       const proposal = {
@@ -336,6 +339,7 @@ export class Proposer {
         after,
         receipts: draft.receipts,
         records: draft.records(),
+        ledger,
       };
       const idsUntilMs = idsUntilOf(live);
       const isDecided = await (round.isAlone
@@ -352,7 +356,41 @@ export class Proposer {
     }
     this.#losses = 0;
     for (const [at, waiting] of live.entries()) this.#complete(waiting, effects[at]!, round);
+    this.noteLedger(ledger);
     return true;
+  }
+
+  #runEach(draft: Draft, live: readonly QueuedCommand[], versions: readonly Version[]): Effect[] {
+    let blocked: Map<QueuedCommand, Intent> | undefined;
+    return live.map((waiting, at) => {
+      const { command } = waiting.submission;
+      const isRetry = waiting.mayApply && command.kind === 'write';
+      const effect =
+        command.kind === 'step'
+          ? new StepDraft(draft).run(
+              command.step,
+              versions[at]!,
+              this.#parking?.ahead(waiting, blocked),
+            )
+          : draft.run(isRetry ? { ...command, isRetry } : command, versions[at]!);
+      if (effect.kind === 'blocked') (blocked ??= new Map()).set(waiting, effect.by);
+      return effect;
+    });
+  }
+
+  /** Waiters gather in the first owner's queue, where they are served in order. */
+  #park(waiting: QueuedCommand, intent: Intent): void {
+    if (!this.#waiting.has(waiting)) return;
+    if (waiting.blocker === undefined) this.#parts.counters.blocked.inc();
+    waiting.blocker = intent;
+    this.#parts.contended.add(this.#address);
+    if (this.#yield(waiting)) return;
+    this.#parking ??= new Parking(this.#address, this.#resolver, (freed) => {
+      freed.needsQuorum = false;
+      freed.inspections = 0;
+      this.#wake?.();
+    });
+    this.#parking.add(waiting, intent);
   }
 
   /** Prepares for the next ballot after one without a quorum. @throws KvError if replicas failed */
@@ -386,7 +424,7 @@ export class Proposer {
     this.#parts.contended.add(this.#address);
     this.#losses += 1;
     for (const waiting of batch) if (waiting.promised !== undefined) waiting.watches = WATCHES;
-    this.#yieldToRival();
+    for (const waiting of this.#waiting) this.#yield(waiting);
     const seniority = 1 + (nowMs - batch[0]!.sinceMs) / SERIAL_LIMITS.seniorityMs;
     const backoffMs =
       Math.min(SERIAL_LIMITS.backoffMs, roundTripMs * 2 ** this.#losses) / seniority;
@@ -403,15 +441,11 @@ export class Proposer {
   }
 
   /**
-   * Offers the waiting commands for forwarding. In one owner's queue, rivals share ballots instead
+   * Offers a waiting command for forwarding. In one owner's queue, rivals share ballots instead
    * of cancelling each other's.
    */
-  #yieldToRival(): void {
-    for (const waiting of this.#waiting) {
-      if (waiting.submission.reroute?.(waiting.mayApply) !== true) continue;
-      this.#waiting.delete(waiting);
-      this.#parts.context.timers.cancel(waiting.timer);
-    }
+  #yield(waiting: QueuedCommand): boolean {
+    return waiting.submission.reroute?.(waiting.mayApply) === true && this.#remove(waiting);
   }
 
   /** Fails the commands that a retry cannot help, and waits before the others run again. */
@@ -446,9 +480,13 @@ export class Proposer {
   }
 
   #complete(waiting: QueuedCommand, effect: Effect, round: Round): void {
+    if (effect.kind === 'blocked') this.#park(waiting, effect.by);
     // A refusal for an old id or an unconfirmed clock does not show whether an earlier ballot applies
     // this command, so `#fail` adds the outcome.
-    if (effect.kind === 'refused' && ['KV_SUPERSEDED', 'KV_NOT_READY'].includes(effect.error.code))
+    else if (
+      effect.kind === 'refused' &&
+      ['KV_SUPERSEDED', 'KV_NOT_READY'].includes(effect.error.code)
+    )
       this.#fail(waiting, effect.error);
     // A rival may have finished this command's own proposal. Its receipt is then no repeat. The
     // receipt of a user's id names its call instead, because two calls can propose one version.
@@ -482,59 +520,14 @@ export class Proposer {
   }
 
   #end(waiting: QueuedCommand, result: CompletedCommand | KvError): void {
-    if (!this.#waiting.delete(waiting)) return;
-    this.#parts.context.timers.cancel(waiting.timer);
-    waiting.submission.done(result);
+    if (this.#remove(waiting)) waiting.submission.done(result);
   }
-}
 
-function fallbackOf({ submission: { command } }: QueuedCommand): Fallback | undefined {
-  return command.kind === 'settle' ? command.fallback : undefined;
-}
-
-function mayBeOffered({ submission: { command }, needsQuorum, fullDisk }: QueuedCommand): boolean {
-  return (
-    !needsQuorum && fullDisk === undefined && command.kind !== 'settle' && command.kind !== 'scan'
-  );
-}
-
-/** Returns when the first of a batch's writes becomes too old to run. */
-function idsUntilOf(batch: readonly QueuedCommand[]): number {
-  let firstMs = MAX_TIME_MS;
-  for (const {
-    submission: { command },
-  } of batch)
-    if (command.kind === 'write')
-      firstMs = Math.min(firstMs, command.call.ms + SERIAL_LIMITS.retryMs);
-  return firstMs;
-}
-
-function hasUserId({ submission: { command } }: QueuedCommand): boolean {
-  return command.kind === 'write' && isUserId(command.id);
-}
-
-function keepsOrigin({ submission: { command } }: QueuedCommand): boolean {
-  if (command.kind !== 'write') return false;
-  return isAddition(command) || command.writes.some(({ originMs }) => originMs !== undefined);
-}
-
-function addsValue({ submission: { command }, fullDisk }: QueuedCommand): boolean {
-  if (fullDisk !== undefined) return false;
-  return command.kind === 'write' && command.writes.some(({ kind }) => kind !== 'delete');
-}
-
-function operationOf({ submission }: QueuedCommand): OperationKind {
-  const { kind } = submission.command;
-  return kind === 'write' || kind === 'settle' ? 'write' : 'read';
-}
-
-function rangeOf(batch: readonly QueuedCommand[]): PartitionRange | undefined {
-  const { command } = batch[batch.length - 1]!.submission;
-  return command.kind === 'scan' ? command.range : undefined;
-}
-
-function keysOf(batch: readonly QueuedCommand[]): readonly Uint8Array[] {
-  const keys: Uint8Array[] = [];
-  for (const { submission } of batch) keys.push(...keysReadBy(submission.command));
-  return keys.length < 2 ? keys : [...new Map(keys.map((key) => [byteText(key), key])).values()];
+  #remove(waiting: QueuedCommand): boolean {
+    if (!this.#waiting.delete(waiting)) return false;
+    this.#parts.context.timers.cancel(waiting.timer);
+    this.#parking?.delete(waiting);
+    this.#wake?.();
+    return true;
+  }
 }

@@ -89,7 +89,7 @@ export class RangeState {
     // Accepts that were admitted earlier are durable, and visible, once this write is.
     await state.write({ operations: [], priority: 'live' });
     const partitions: Uint8Array[] = [];
-    for (const { address } of lanes.unsettled.keys()) {
+    for (const { address } of lanes.unfinished()) {
       const slot = slotOf(address.token);
       if (
         address.namespace !== namespace ||

@@ -22,7 +22,7 @@ export interface ReceiptSweepParts extends RangeStateParts {
   readonly settings: () => ClusterSettings;
 }
 
-/** The store range of all receipts. */
+/** The store range of all receipts, and the marks of heads with a ledger. */
 export const RECEIPT_KEYS = {
   gte: Uint8Array.of(STATE_PREFIX, STATE_KIND.receipt),
   lt: STATE_KEYS.lt,
@@ -70,6 +70,8 @@ export class ReceiptSweep {
     const byPartition = new Map<string, { address: StateKey; keys: Uint8Array[] }>();
     for (const { key, value } of entries) {
       const address = decodeStateKey(key);
+      if (address?.kind === STATE_KIND.pending && !isOwned(address))
+        work.push(disown(address, key));
       if (address?.kind !== STATE_KIND.receipt) continue;
       filter.note(address.id);
       const receipt = decodeReceipt(key, value);

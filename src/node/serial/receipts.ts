@@ -80,6 +80,9 @@ export interface ReceiptClock {
   readonly settings: () => ClusterSettings;
 }
 
+/** The hash of every commit of a function, whose attempts may differ in content. */
+export const BODY_HASH: Hash64 = { hi: 0, lo: 1 };
+
 /** Hashes a request's content, to tell a retry from another request with the same id. */
 export function hashOf({ conditions, writes }: Transaction): Hash64 {
   const fields = new FieldWriter();
@@ -100,16 +103,24 @@ export function hashOf({ conditions, writes }: Transaction): Hash64 {
   return hash64(fields.list(conditions, write).list(writes, write).view(), HASH_KEY);
 }
 
-/**
- * Encodes the sums of an applied request, or the error that refused it. `call` identifies the call
- * that got the result. Only a user's id needs it, because several calls can share that.
- */
-export function encodeResult(result: readonly bigint[] | KvError, call?: Version): Uint8Array {
-  if (call === undefined && !(result instanceof KvError) && result.length === 0) return NO_SUMS;
+/** Encodes the sums of an applied request, or the error that refused it. */
+export function encodeResult(result: readonly bigint[] | KvError): Uint8Array {
+  if (!(result instanceof KvError) && result.length === 0) return NO_SUMS;
   const fields = new FieldWriter();
   if (result instanceof KvError) writeRefusal(fields, result);
   else fields.u8(RESULT.applied).list(result, (sum) => fields.bytes(utf8Encode(`${sum}`)));
-  return (call === undefined ? fields : fields.version(call)).copy();
+  return fields.copy();
+}
+
+/** Names the call that got a result. Only a user's id needs it, because several calls can share that. */
+export function withCall(result: Uint8Array, call: Version): Uint8Array {
+  return new FieldWriter().raw(result).version(call).copy();
+}
+
+/** Returns the error code in an encoded result, if that is a refusal. */
+export function refusalCodeOf(result: Uint8Array): string | undefined {
+  if (result[0] !== RESULT.refused) return undefined;
+  return utf8Decode(new FieldReader(result.subarray(1)).bytes());
 }
 
 function writeRefusal(fields: FieldWriter, result: KvError): void {

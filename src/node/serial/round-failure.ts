@@ -51,11 +51,22 @@ export function timeoutOf(operation: OperationKind, round: Round | undefined): K
   });
 }
 
+/** The error for a command whose deadline passed while it waited for an intent. */
+export function blockedOf(operation: OperationKind | 'step'): KvError {
+  const message = 'other transactions held its keys until it timed out';
+  const options = { reason: 'contention', hints: ['kv status'] } as const;
+  if (operation === 'step') return new KvError('KV_CONTENDED', `contended: ${message}`, options);
+  const code = operation === 'read' ? 'KV_READ_TIMEOUT' : 'KV_WRITE_TIMEOUT';
+  return new KvError(code, `${operation} timeout: ${message}`, options);
+}
+
 /** Adds to a write's error whether the write may still apply. */
 export function withOutcome(error: KvError, mayApply: boolean): KvError {
-  const { code, message, brief, replicas, hints } = error;
+  const { code, message, brief, replicas, hints, reason } = error;
   if (!mayApply)
-    return code === 'KV_WRITE_TIMEOUT' ? withClause(error, 'this attempt was not applied') : error;
+    return code === 'KV_WRITE_TIMEOUT'
+      ? withClause(error, 'this attempt was not applied', { reason })
+      : error;
   return new KvError(
     code === 'KV_DISK_FULL' || code === 'KV_OVERLOADED' ? code : 'KV_WRITE_TIMEOUT',
     `${message}; it may still apply`,

@@ -13,6 +13,7 @@ import {
   type PartitionRange,
   type PartitionState,
   type Proposal,
+  type StepUse,
 } from '../../core/serial/serial-messages.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
 import { DEFAULT_SETTINGS } from '../../core/settings.js';
@@ -37,10 +38,11 @@ import { noteWithPath, observeReply, type OperationContext } from '../routing/op
 import type { TraceRecorder } from '../routing/trace-recorder.js';
 import type { WriteFanout } from '../routing/write-fanout.js';
 import type { ContextParts, HintSink } from '../services.js';
+import type { Fallback } from './commands.js';
 import type { CommitLists, CommitOutcome } from './commit-lists.js';
 import type { CommitQueue } from './commit-queue.js';
 import type { ContendedPartitions } from './contended-partitions.js';
-import type { Draft, DraftBasis, Fallback } from './draft.js';
+import type { Draft, DraftBasis } from './draft.js';
 import type { FailedOwners } from './failed-owners.js';
 import { Poll, type BallotVoters, type PollTask } from './poll.js';
 import type { SerialMetrics } from './serial-metrics.js';
@@ -65,6 +67,8 @@ export interface RoundTask {
   readonly address: PartitionAddress;
   readonly operation: OperationKind;
   readonly fallback: Fallback | undefined;
+  /** Set if the batch has steps of transactions across partitions. */
+  readonly use: StepUse | undefined;
   readonly deadlineMs: number;
   readonly traces: readonly TraceRecorder[];
 }
@@ -127,6 +131,13 @@ export class Round implements BallotVoters {
   get poll(): Poll {
     assert(this.#poll !== undefined, 'the round has started');
     return this.#poll;
+  }
+
+  /** The names of the replicas that have voted in the latest phase. */
+  acks(): readonly string[] {
+    return this.voters.plan.replicas
+      .filter((_, replica) => this.poll.hasVoted(replica))
+      .map(({ nodeId }) => this.context.router.nameOf(nodeId));
   }
 
   /** Reads a quorum without a promise. Returns undefined if no quorum replies. */
@@ -469,7 +480,9 @@ export class Round implements BallotVoters {
   }
 
   #send(replica: number, step: PartitionRequest, then: OnWriteReply): void {
-    const body = this.#task.fallback === 'unanimous' ? { ...step, isUnanimous: true } : step;
+    const { fallback, use } = this.#task;
+    let body = fallback === 'unanimous' ? { ...step, isUnanimous: true } : step;
+    if (use !== undefined) body = { use, ...body };
     const { clock, hlc } = this.context;
     const { epoch, namespace, replicas } = this.voters.plan;
     const { address, traces } = this.#task;

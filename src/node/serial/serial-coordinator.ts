@@ -1,8 +1,11 @@
 import { expected, KvError } from '../../core/errors.js';
+import { isAvailable, waitsForFinish } from '../../core/features.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import {
+  isWide,
   isWrite,
+  needsTransactions,
   type ClientRequest,
   type ClientResult,
   type WriteRequest,
@@ -12,8 +15,9 @@ import { LAST_ATTEMPT_MS } from '../../core/retry/retry-schedule.js';
 import { partitionOf, tokenOf } from '../../core/ring/token.js';
 import type { PartitionRange } from '../../core/serial/serial-messages.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
+import { DEFAULT_SETTINGS } from '../../core/settings.js';
 import { valueRefusal } from '../../core/size-refusals.js';
-import { snapshotSizeRefusal } from '../../core/snapshot.js';
+import { snapshotBytes, valuesRefusal, type PartitionSnapshot } from '../../core/snapshot.js';
 import type { Transaction } from '../../core/transaction.js';
 import type { StoredRecord } from '../../core/version/record.js';
 import type { TraceView } from '../../core/views/trace-views.js';
@@ -22,15 +26,21 @@ import { ChurnMap } from '../../stdx/churn-map.js';
 import type { ReplicaPlan } from '../routing/replica-plan.js';
 import { neededIn } from '../routing/requirement.js';
 import type { TraceRecorder } from '../routing/trace-recorder.js';
-import type { Command, Fallback } from './draft.js';
+import type { CompletedCommand, Submission } from './batch.js';
+import type { Command, Effect, Fallback } from './commands.js';
 import { forward, forwardingOf, hedgeForward, isFailure, type ForwardRoute } from './forwarding.js';
-import { nameOf } from './lanes.js';
-import { Proposer, type CompletedCommand, type Submission } from './proposer.js';
-import { encodeId, hashOf } from './receipts.js';
+import { nameOf, type Lane } from './lanes.js';
+import { Proposer } from './proposer.js';
+import { BODY_HASH, encodeId, hashOf } from './receipts.js';
+import { Resolver, type RunStep } from './resolver.js';
 import { withOutcome } from './round-failure.js';
-import type { ProposerParts, Round } from './round.js';
+import type { ProposerParts } from './round.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
 import type { Snapshot } from './snapshot.js';
+import { StepRouter } from './step-router.js';
+import { votersOf, type Voters } from './voters.js';
+import { WideSnapshot } from './wide-snapshot.js';
+import { WideTransactions } from './wide-transaction.js';
 
 /** A validated client request. Times are monotonic. */
 export interface SerialOperation {
@@ -54,7 +64,16 @@ interface SnapshotQuery {
   readonly deadlineMs: number;
 }
 
+/** An operation's effect, and the ballot that decided it. */
+interface Ending {
+  readonly effect: Effect;
+  readonly round: { readonly voters: Voters; acks(): readonly string[] };
+}
+
 type Done = (result: ClientResult | KvError) => void;
+
+const NEW_REQUESTS =
+  'a transaction with several hash tags, more than 128 conditions or writes, or an id for its function';
 
 const NO_KEY = {
   kind: 'read',
@@ -68,9 +87,17 @@ const NO_KEY = {
 export class SerialCoordinator {
   readonly #parts: ProposerParts;
   readonly #proposers = new ChurnMap<string, Proposer>();
+  readonly #resolver: Resolver;
+  readonly #transactions: WideTransactions;
+  /** Runs one step of a transaction across partitions. */
+  readonly step: RunStep;
 
   constructor(parts: ProposerParts) {
     this.#parts = parts;
+    const steps = new StepRouter(parts, (address, submission) => this.#submit(address, submission));
+    this.step = (task, step) => steps.run(task, step);
+    this.#resolver = new Resolver(parts, this.step);
+    this.#transactions = new WideTransactions(parts, this.step, this.#resolver);
   }
 
   /** Runs a client's operation here, or forwards it. Calls `done` exactly once. */
@@ -177,6 +204,20 @@ export class SerialCoordinator {
     { done, reroute }: Pick<Submission, 'reroute'> & { readonly done: Done },
   ): void {
     const { request, deadlineMs, trace } = operation;
+    const isNew = needsTransactions(request);
+    if (isNew && !this.#hasTransactions()) {
+      done(waitsForFinish(NEW_REQUESTS));
+      return;
+    }
+    // A turn only saves attempts, so a cluster that has none yet ignores it.
+    const hasTurn = request.kind === 'snapshot' && request.turn && this.#hasTransactions();
+    if (hasTurn === true || (isNew && isWide(request))) {
+      void this.#runWide(address, operation).then(
+        (ending) => done(this.#resultOf(operation, ending)),
+        (error: unknown) => done(expected(error)),
+      );
+      return;
+    }
     let command: Command;
     try {
       command = this.#commandOf(request);
@@ -193,6 +234,60 @@ export class SerialCoordinator {
         done(result instanceof KvError ? result : this.#resultOf(operation, result));
       },
     });
+  }
+
+  async #runWide(address: PartitionAddress, operation: SerialOperation): Promise<Ending> {
+    const { context } = this.#parts;
+    const { request, deadlineMs, trace } = operation;
+    const task = { namespace: address.namespace, deadlineMs, trace };
+    // Nothing may fail after the commit, so the result shows the voters of the first key.
+    const voters = votersOf(context.plans(), address);
+    if (request.kind === 'snapshot') {
+      const read = (keys: readonly Uint8Array[], keysOnly: boolean): Promise<PartitionSnapshot> => {
+        const part = { ...request, key: keys[0]!, keys, keysOnly, trace: false, turn: undefined };
+        return this.#readPart(voters.namespace, { ...operation, request: part, trace: undefined });
+      };
+      const parts = { context, step: this.step, transactions: this.#transactions, read };
+      const snapshot = await new WideSnapshot(parts, task, request).run();
+      return { effect: { kind: 'snapshot', snapshot }, round: { voters, acks: () => [] } };
+    }
+    const write = this.#commandOf(request);
+    assert(request.kind === 'transact' && write.kind === 'write', 'only a transaction is wide');
+    const anchorKey = request.idKey ?? request.key;
+    const { effect, acks } = await this.#transactions.transact(task, write, anchorKey);
+    return { effect, round: { voters, acks: () => acks } };
+  }
+
+  #readPart(namespace: Namespace, operation: SerialOperation): Promise<PartitionSnapshot> {
+    return new Promise((resolve, reject) => {
+      this.execute(namespace, operation, (result) => {
+        if (result instanceof KvError) return reject(result);
+        assert(result.kind === 'read' && result.snapshot !== undefined, 'it has read a snapshot');
+        resolve(result.snapshot);
+      });
+    });
+  }
+
+  /** Lets the commands that wait for an intent go on as soon as this node's replica sees it end. */
+  noteLedger({ address, lastLedger }: Lane): void {
+    this.#proposers.get(nameOf(address))?.noteLedger(lastLedger);
+  }
+
+  /** Ends the intents that a partition has now. @throws KvError */
+  async endIntents(namespace: number, partition: Uint8Array): Promise<void> {
+    if (this.#hasTransactions()) await this.#resolver.endIntents({ namespace, partition });
+  }
+
+  /** Ends a partition's outcomes up to `dueMs` and its intents, and settles it. @throws KvError */
+  async finish(namespace: number, partition: Uint8Array, dueMs: number): Promise<void> {
+    await this.#resolver.endOutcomes({ namespace, partition }, dueMs);
+    await this.endIntents(namespace, partition);
+    await this.settle(namespace, partition);
+  }
+
+  #hasTransactions(): boolean {
+    const settings = this.#parts.context.metadata.current()?.metadata.settings;
+    return isAvailable(settings ?? DEFAULT_SETTINGS, 'transactions');
   }
 
   /** Commits every earlier proposal of a partition on a quorum, or rules it out. @throws KvError */
@@ -272,7 +367,7 @@ export class SerialCoordinator {
     }
     const name = nameOf(address);
     const running = this.#proposers.get(name);
-    const proposer = running ?? new Proposer(this.#parts, address);
+    const proposer = running ?? new Proposer(this.#parts, address, this.#resolver);
     proposer.add(submission);
     if (running !== undefined) return;
     this.#proposers.set(name, proposer);
@@ -293,30 +388,38 @@ export class SerialCoordinator {
     const { conditions, writes } = transaction;
     const id = encodeId(userIdOf(request) ?? first);
     const isRetry = request.kind === 'transact' && request.isRetry === true;
+    const isBody = request.kind === 'transact' && request.idKey !== undefined;
     return {
       kind: 'write',
       conditions,
       writes,
       id,
-      hash: hashOf(transaction),
+      hash: isBody ? BODY_HASH : hashOf(transaction),
       call: first,
       isRetry,
+      isBody,
+      turn: request.kind === 'transact' ? request.turn : undefined,
     };
   }
 
-  #resultOf(
-    operation: SerialOperation,
-    { effect, round }: CompletedCommand,
-  ): ClientResult | KvError {
+  #resultOf(operation: SerialOperation, { effect, round }: Ending): ClientResult | KvError {
     const { router, clock } = this.#parts.context;
     const { request, startMs } = operation;
     const coordinator = router.nameOf(router.ownId);
     const tookMs = clock.monotonicMs() - startMs;
-    const trace = traceOf(operation, round);
+    const trace = traceOf(operation, round.voters, this.#parts);
     if (effect.kind === 'refused') return withTrace(effect.error, trace);
     if (effect.kind === 'snapshot') {
       const { snapshot } = effect;
-      return snapshotSizeRefusal(snapshot) ?? { snapshot, coordinator, tookMs, trace, ...NO_KEY };
+      return (
+        valuesRefusal(snapshotBytes(snapshot)) ?? {
+          snapshot,
+          coordinator,
+          tookMs,
+          trace,
+          ...NO_KEY,
+        }
+      );
     }
     if (effect.kind === 'read') {
       const { found, record } = effect;
@@ -334,11 +437,9 @@ export class SerialCoordinator {
     }
     assert(effect.kind === 'written', 'clients only read and write');
     const { version, sums, isRepeat: repeated, untilMs } = effect;
-    const { plan, warnings } = round.voters;
-    const acks = plan.replicas
-      .filter((_, replica) => round.poll.hasVoted(replica))
-      .map(({ nodeId }) => router.nameOf(nodeId));
-    const idExpiresAtMs = userIdOf(request) === undefined ? undefined : untilMs;
+    const { warnings } = round.voters;
+    const acks = round.acks();
+    const idExpiresAtMs = userIdOf(request) === undefined || untilMs === 0 ? undefined : untilMs;
     if (repeated) this.#parts.counters.repeated.inc();
     return withWarnings(
       {
@@ -368,7 +469,8 @@ function afterAttempt(mayApply: boolean, done: Done): Done {
 
 function traceOf(
   { request, trace }: SerialOperation,
-  { voters, context: { router } }: Round,
+  voters: Voters,
+  { context: { router } }: ProposerParts,
 ): TraceView | undefined {
   return trace?.finish({
     operation: request.kind,

@@ -39,6 +39,25 @@ export const SERIAL_LIMITS = {
   laneWaiting: 1_024,
   /** Bytes of open proposals above which a replica accepts no new writes. */
   openBytes: 64 * MIB,
+  /** Bytes of one ledger without its largest entry, and of all ledgers on a replica. */
+  ledgerBytes: MIB,
+  ledgersBytes: 64 * MIB,
+  /** The largest state that a replica sends. With a ledger, it may otherwise not fit a frame. */
+  stateBytes: 15 * MIB,
+  /** How long the first attempt of a transaction may keep others waiting. Each retry doubles it. */
+  holdMs: 200,
+  holdMsPerPartition: 2,
+  /** The longest that a reservation keeps others waiting. */
+  turnMs: 1_000,
+  /** The time that a transaction keeps for its abort. */
+  abortMs: 100,
+  /** The first and the longest pause between two questions about an intent. */
+  askMs: { firstMs: 5, maxMs: 50 },
+  /** Concurrent steps of one transaction, and answered transactions whose intents a node resolves. */
+  stepsAtOnce: 256,
+  releases: 4_096,
+  /** The period and the number of partitions whose uses are counted to choose a decider. */
+  uses: { periodMs: 1_000, partitions: 4_096 },
   /** The age at which an owner finishes an open proposal, and the interval between checks. */
   openMs: 5_000,
   openPollMs: 1_000,

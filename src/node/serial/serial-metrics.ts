@@ -1,12 +1,20 @@
+import { decodeLedger } from '../../core/serial/ledger.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
 import type { Lanes } from './lanes.js';
 
-export type SerialMetrics = Readonly<
-  Record<
-    'ballots' | 'offers' | 'declined' | 'contended' | 'finished' | 'repeated' | 'forwarded',
-    Counter
-  >
->;
+type CounterName =
+  | 'ballots'
+  | 'offers'
+  | 'declined'
+  | 'contended'
+  | 'finished'
+  | 'repeated'
+  | 'forwarded'
+  | 'blocked';
+
+export interface SerialMetrics extends Readonly<Record<CounterName, Counter>> {
+  readonly transactions: Readonly<Record<'committed' | 'refused' | 'aborted', Counter>>;
+}
 
 /** Registers the metrics of serial namespaces. */
 export function serialMetrics(metrics: Metrics, lanes: Lanes): SerialMetrics {
@@ -17,8 +25,28 @@ export function serialMetrics(metrics: Metrics, lanes: Lanes): SerialMetrics {
     },
     () => lanes.unsettled.size,
   );
+  metrics.gaugeFrom(
+    {
+      name: 'kv_serial_intents',
+      help: 'Locks of unfinished transactions in the partitions of this node.',
+    },
+    () =>
+      [...lanes.pending].reduce((sum, { ledger }) => sum + decodeLedger(ledger).intents.length, 0),
+  );
+  const attempts = (result: string): Counter =>
+    metrics.counter({
+      name: 'kv_serial_transactions_total',
+      help: 'Attempts of transactions across partitions that this node coordinated.',
+      labels: { result },
+    });
   const counter = (name: string, help: string): Counter => metrics.counter({ name, help });
   return {
+    transactions: {
+      committed: attempts('committed'),
+      refused: attempts('refused'),
+      aborted: attempts('aborted'),
+    },
+    blocked: counter('kv_serial_blocked_total', 'Operations that waited for a transaction.'),
     ballots: counter('kv_serial_ballots_total', 'Paxos ballots that this node started.'),
     offers: counter('kv_serial_offers_total', 'Ballots that this node ran in one round.'),
     declined: counter(

@@ -9,6 +9,7 @@ import type {
   SerialRequest,
 } from '../../core/serial/serial-messages.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
+import type { Step as TransactionStep, StepResult } from '../../core/serial/steps.js';
 import type { HlcService } from '../../core/version/hlc.js';
 import { unrecoveredText } from '../../wording/recovery-text.js';
 import type { ContextParts } from '../services.js';
@@ -16,6 +17,7 @@ import type { Acceptor, OnReply } from './acceptor.js';
 import type { CommitQueue } from './commit-queue.js';
 import type { Lane, Lanes } from './lanes.js';
 import type { RangeState } from './range-state.js';
+import type { StepTask } from './resolver.js';
 
 export interface SerialReplicaParts extends ContextParts<'clock' | 'metadata'> {
   readonly hlc: HlcService;
@@ -32,6 +34,7 @@ export interface SerialReplicaParts extends ContextParts<'clock' | 'metadata'> {
     remainingMs: number,
     done: (result: ClientResult | KvError) => void,
   ) => void;
+  readonly step: (task: StepTask, step: TransactionStep) => Promise<StepResult>;
 }
 
 /** A request about one partition. */
@@ -77,7 +80,8 @@ export class SerialReplica {
   fenceOf({ epoch, body: { kind } }: SerialRequest): DataReply | undefined {
     const now = this.#parts.metadata.current()?.metadata;
     if (now === undefined || epoch >= now.placementEpoch) return undefined;
-    if (kind === 'commit' || kind === 'commits' || kind === 'forward') return undefined;
+    if (kind === 'commit' || kind === 'commits' || kind === 'forward' || kind === 'step')
+      return undefined;
     return { kind: 'fenced', epoch: now.epoch };
   }
 
@@ -99,6 +103,12 @@ export class SerialReplica {
         execute(body.request, deadlineMs - clock.monotonicMs(), (result) => {
           done({ kind: 'result', result });
         });
+        return;
+      case 'step':
+        void this.#parts
+          .step({ namespace, partition: request.key, deadlineMs, isForwarded: true }, body.step)
+          .then((result): SerialReplyBody => ({ kind: 'stepped', result }), expected)
+          .then(done);
         return;
       case 'list-open':
       case 'list-heads':

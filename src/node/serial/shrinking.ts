@@ -1,6 +1,7 @@
 import type { StoredRecord } from '../../core/version/record.js';
-import { equalBytes } from '../../stdx/bytes.js';
-import type { Command, Draft } from './draft.js';
+import { byteText } from '../../stdx/byte-text.js';
+import type { Command } from './commands.js';
+import type { Draft } from './draft.js';
 
 // A full disk takes a write that leaves less data than there was, such as Redis's HDEL or EXPIRE.
 // Only its ballot can tell, because that reads the values which the write replaces.
@@ -11,9 +12,9 @@ type RecordsBefore = ReadonlyMap<Uint8Array, StoredRecord | undefined>;
 export function mayShrink(command: Command): boolean {
   if (command.kind !== 'write') return false;
   const values = command.writes.filter(({ kind }) => kind !== 'delete');
-  const isRequired = (key: Uint8Array): boolean =>
-    command.conditions.some((one) => one.kind !== 'absent' && equalBytes(one.key, key));
-  return values.length > 0 && values.every(({ key }) => isRequired(key));
+  const present = command.conditions.filter(({ kind }) => kind !== 'absent');
+  const required = new Set(present.map(({ key }) => byteText(key)));
+  return values.length > 0 && values.every(({ key }) => required.has(byteText(key)));
 }
 
 /** The records of the keys that a command writes. Call it before the draft runs the command. */

@@ -5,10 +5,11 @@ import type { SlotRun } from '../../core/repair/slot-map.js';
 export interface StateHandover {
   /**
    * Finishes open proposals before records are compared. `lost` has the indexes of the partners
-   * that are recovering from data loss.
+   * that are recovering from data loss. Returns false if a transaction could not be ended, so that
+   * the repair must not raise the watermark.
    * @throws KvError
    */
-  finishOpen(lost: readonly number[]): Promise<void>;
+  finishOpen(lost: readonly number[]): Promise<boolean>;
   /** Copies heads and receipts after the records. @throws KvError */
   copyState(): Promise<void>;
 }

@@ -1,6 +1,7 @@
 import { expected, KvError } from '../../core/errors.js';
 import { PACE } from '../../core/pace-limits.js';
 import { purgePolicyOf } from '../../core/repair/purge-policy.js';
+import { decodeLedger } from '../../core/serial/ledger.js';
 import type { KeyValue } from '../../core/serial/serial-messages.js';
 import {
   decodeHead,
@@ -21,7 +22,7 @@ import { UpkeepPacer } from '../../pacing/upkeep-pacer.js';
 
 export interface UpkeepParts
   extends ContextParts<'clock' | 'background' | 'random' | 'log' | 'tasks'>, ReceiptSweepParts {
-  readonly coordinator: Pick<SerialCoordinator, 'settle'>;
+  readonly coordinator: Pick<SerialCoordinator, 'settle' | 'finish'>;
   /** Counts the deletes of clients, each of which may leave a head to purge. */
   readonly added?: () => number;
 }
@@ -33,7 +34,7 @@ interface Sweep {
   readonly step: (entries: readonly KeyValue[]) => Promise<unknown>;
 }
 
-/** Finishes abandoned proposals, and removes expired receipts, purged heads and unowned state. */
+/** Finishes abandoned proposals and transactions, and removes expired receipts, purged heads and unowned state. */
 export class Upkeep {
   readonly #parts: UpkeepParts;
   readonly #headPace: UpkeepPacer;
@@ -52,6 +53,7 @@ export class Upkeep {
     this.#headsSweptMs = this.#parts.clock.monotonicMs();
     const { openPollMs, receiptSweepMs, headPollMs } = SERIAL_LIMITS;
     this.#repeat('open proposals', openPollMs, () => this.#finishAbandoned());
+    this.#repeat('transactions', openPollMs, () => this.#finishTransactions());
     this.#repeat('receipt sweep', receiptSweepMs, () => this.#sweepReceipts());
     this.#repeat('head sweep', headPollMs, () => this.#sweepHeadsIfDue());
   }
@@ -79,6 +81,20 @@ export class Upkeep {
         .catch((error: unknown) => {
           log.debug('could not finish an open proposal; will retry', { error: expected(error) });
         });
+    });
+  }
+
+  /** Goes by the age of the entries, because a busy lane is never idle. */
+  async #finishTransactions(): Promise<void> {
+    const { lanes, hlc, coordinator, log } = this.#parts;
+    const dueMs = hlc.read().ms - SERIAL_LIMITS.openMs;
+    await eachAtOnce([...lanes.pending], SERIAL_LIMITS.settlesAtOnce, async (lane) => {
+      const { intents, outcomes } = decodeLedger(lane.ledger);
+      if (![...intents, ...outcomes].some(({ version }) => version.ms <= dueMs)) return;
+      const { namespace, partition } = lane.address;
+      await coordinator.finish(namespace, partition, dueMs).catch((error: unknown) => {
+        log.debug('could not finish a transaction; will retry', { error: expected(error) });
+      });
     });
   }
 

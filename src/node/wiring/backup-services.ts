@@ -69,8 +69,8 @@ function settleForBackup(
   { metadata, tasks }: NodeContext,
   serial: BackupParts['serial'],
 ): BackupEnv['settle'] {
-  return (namespace: Namespace, partners: readonly NodeId[]) =>
-    serial
+  return async (namespace: Namespace, partners: readonly NodeId[]) => {
+    await serial
       .handover({
         epoch: metadata.current()?.metadata.epoch ?? 0,
         namespace: namespace.id,
@@ -84,4 +84,5 @@ function settleForBackup(
         pace: () => Promise.resolve(),
       })
       .finishOpen([]);
+  };
 }

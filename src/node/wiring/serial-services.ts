@@ -39,7 +39,7 @@ export interface SerialServices {
   readonly coordinator: SerialCoordinator;
   readonly replica: SerialReplica;
   readonly handover: (scope: HandoverScope) => StateHandover;
-  /** Returns the partitions with an open proposal or damaged state. @throws KvError */
+  /** Returns the partitions with an open proposal, a ledger or damaged state. @throws KvError */
   unsettled(): Promise<Iterable<Lane>>;
   start(): void;
   /** Fails operations in progress at shutdown. Abort the tasks first. */
@@ -61,7 +61,7 @@ export function wireSerial(
   const commitLists = new CommitLists(context);
   const parked = new CommitQueue(node.clock);
   const paxos = wirePaxosState(node, opened, { heal, parked });
-  const { state, lanes, gate, filter, acceptor, isOwned } = paxos;
+  const { lanes, acceptor, isOwned } = paxos;
   const ranges = new RangeState({ ...node, ...paxos });
   const execute = parts.coordinator.executeForwarded.bind(parts.coordinator);
   const replica = new SerialReplica({
@@ -75,8 +75,9 @@ export function wireSerial(
     ranges,
     parked,
     execute,
+    step: (task, step) => coordinator.step(task, step),
   });
-  const coordinator = new SerialCoordinator({
+  const coordinator: SerialCoordinator = new SerialCoordinator({
     ...node,
     context,
     hlc,
@@ -89,26 +90,16 @@ export function wireSerial(
     failedOwners: new FailedOwners(node.clock),
     noteSequence: sequenceRecorder(node, parts.peerMemory),
   });
-  const upkeep = new Upkeep({
-    ...node,
-    added: () => opened.store.added.counts.tombstones,
-    hlc,
-    settings,
-    state,
-    lanes,
-    gate,
-    filter,
-    isOwned,
-    acceptor,
-    coordinator,
-  });
+  lanes.onLedger = (lane) => coordinator.noteLedger(lane);
+  const added = (): number => opened.store.added.counts.tombstones;
+  const upkeep = new Upkeep({ ...node, ...paxos, added, hlc, settings, coordinator });
   return {
     coordinator,
     replica,
     handover: (scope) => new Handover({ context, coordinator, clock: { hlc, settings } }, scope),
     unsettled: async () => {
       await acceptor.open();
-      return lanes.unsettled.keys();
+      return lanes.unfinished();
     },
     start: () => followMetadata(node, paxos, upkeep),
     close: () => {

@@ -1,11 +1,9 @@
-import { WRITES_MAX } from '../../core/transaction.js';
-
 const MIB = 1024 * 1024;
 
 /** Limits of the commands on keys. Sizes are in bytes, times in milliseconds. */
 export const DATA_LIMITS = {
-  /** What one transaction of the engine can hold. */
-  keys: WRITES_MAX,
+  /** What one transaction of the engine can hold, even before an upgrade is finished. */
+  keys: 128,
   transactionBytes: 4 * MIB,
   hashBytes: MIB,
   /** The commands queued after MULTI. Each argument counts with the size of its object. */

@@ -158,7 +158,7 @@ export class InFlight {
 
   #removeVote(source: number, key: Uint8Array): void {
     const address = decodeStateKey(key);
-    if (address !== undefined)
+    if (address !== undefined && address.kind !== STATE_KIND.pending)
       this.#partitions.get(nameOf(address))?.history.add(source, kindOf(address), undefined);
   }
 

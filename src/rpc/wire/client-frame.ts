@@ -55,10 +55,10 @@ export function clientOpBytes(request: ClientRequest): number {
   const words = 3 * (request.namespace.length + request.level.length + callerLength);
   const directBytes = (request.direct ?? request.fallback) === undefined ? 0 : DIRECT_BYTES;
   const bytes = FIXED_BYTES + directBytes + words + payloadBytes(request);
-  if (request.kind === 'snapshot') return bytes + PART_BYTES * request.keys.length;
+  if (request.kind === 'snapshot') return bytes + PART_BYTES * (request.keys.length + 1);
   if (request.kind !== 'transact') return bytes;
   const { conditions, writes, id = '' } = request;
-  return bytes + PART_BYTES * (conditions.length + writes.length) + 3 * id.length;
+  return bytes + PART_BYTES * (conditions.length + writes.length + 1) + 3 * id.length;
 }
 
 /** Appends the operation to a ClientFrame. */

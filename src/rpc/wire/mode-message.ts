@@ -10,6 +10,7 @@ import {
   COMPARISONS,
   firstKeyOf,
   parseCounter,
+  TRANSACTION_FIELDS_MAX,
   type Condition,
   type TransactionWrite,
 } from '../../core/transaction.js';
@@ -33,7 +34,10 @@ import { versionFromBytes, versionToBytes } from './version-bytes.js';
 
 type Read = Extract<ClientResult, { readonly kind: 'read' }>;
 type Written = Extract<ClientResult, { readonly kind: 'written' }>;
-type TransactFields = Pick<TransactRequest, 'key' | 'conditions' | 'writes' | 'id' | 'isRetry'>;
+type TransactFields = Pick<
+  TransactRequest,
+  'key' | 'conditions' | 'writes' | 'id' | 'isRetry' | 'idKey' | 'turn'
+>;
 
 const EMPTY = new Uint8Array(0);
 
@@ -43,7 +47,9 @@ export function encodeTransaction({
   writes,
   id,
   isRetry,
-}: TransactRequest): Uint8Array {
+  idKey,
+  turn,
+}: Pick<TransactFields, 'conditions' | 'writes'> & Partial<TransactFields>): Uint8Array {
   return Transaction.encode({
     conditions: conditions.map(conditionToMessage),
     writes: writes.map((one) => ({
@@ -59,6 +65,8 @@ export function encodeTransaction({
     })),
     id,
     retry: isRetry,
+    idKey,
+    turn: turn && versionToBytes(turn),
   }).finish();
 }
 
@@ -85,19 +93,28 @@ export function decodeTransaction(bytes: Uint8Array, budget?: FieldBudget): Tran
   );
 }
 
-export function encodeSnapshotQuery({ keys, keysOnly }: SnapshotRequest): Uint8Array {
-  return SnapshotQuery.encode({ keys: [...keys], keysOnly }).finish();
+export function encodeSnapshotQuery({ keys, keysOnly, turn }: SnapshotRequest): Uint8Array {
+  return SnapshotQuery.encode({
+    keys: [...keys],
+    keysOnly,
+    turn: turn && versionToBytes(turn.age),
+    holdMs: turn?.holdMs,
+  }).finish();
 }
 
 /** @throws BadFrame if it is malformed */
 export function decodeSnapshotQuery(
   bytes: Uint8Array,
   budget?: FieldBudget,
-): Pick<SnapshotRequest, 'key' | 'keys' | 'keysOnly'> {
-  const { keys, keysOnly } = bounded(bytes, 'snapshot', () =>
-    SnapshotQuery.decode(budget?.readerOf(bytes) ?? bytes),
-  );
-  return { key: keys[0] ?? EMPTY, keys, keysOnly };
+): Pick<SnapshotRequest, 'key' | 'keys' | 'keysOnly' | 'turn'> {
+  const {
+    keys,
+    keysOnly,
+    turn,
+    holdMs = 0,
+  } = bounded(bytes, 'snapshot', () => SnapshotQuery.decode(budget?.readerOf(bytes) ?? bytes));
+  const age = turn && versionFromBytes(turn);
+  return { key: keys[0] ?? EMPTY, keys, keysOnly, ...(age && { turn: { age, holdMs } }) };
 }
 
 export function encodeSnapshot({
@@ -140,7 +157,11 @@ export function decodeSnapshot(bytes: Uint8Array): PartitionSnapshot {
 /** Bounds the number of fields first, because a generated decoder allocates an object for each. */
 function bounded<T>(bytes: Uint8Array, name: string, decode: () => T): T {
   const reader = new ProtoReader(bytes);
-  for (let tag = reader.frameTag(); tag !== 0; tag = reader.frameTag()) reader.skip(tag);
+  for (let count = 1, tag = reader.tag(); tag !== 0; count += 1, tag = reader.tag()) {
+    if (count > TRANSACTION_FIELDS_MAX)
+      throw new BadFrame(`a ${name} with more than ${TRANSACTION_FIELDS_MAX} fields`);
+    reader.skip(tag);
+  }
   try {
     return decode();
   } catch (cause) {
@@ -162,12 +183,15 @@ export function withExpiry<const T extends Lifetime>(
 export function transactionFromMessage(message: Transaction | undefined): TransactFields {
   const conditions = message?.conditions.map(checkedCondition) ?? [];
   const writes = message?.writes.map(checkedWrite) ?? [];
+  const { idKey, turn } = message ?? {};
   return {
-    key: firstKeyOf({ conditions, writes }),
+    key: firstKeyOf({ conditions, writes, idKey }),
     conditions,
     writes,
     id: message?.id,
     ...(message?.retry === true ? { isRetry: true } : {}),
+    ...(idKey && { idKey }),
+    ...(turn && { turn: versionOf(turn) }),
   };
 }
 

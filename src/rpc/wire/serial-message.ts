@@ -24,6 +24,7 @@ import { BadFrame } from './bad-frame.js';
 import { clientOpBytes, decodeClientFrame, writeClientOp } from './client-frame.js';
 import { ProtoWriter } from './proto-writer.js';
 import { decodeServerFrame, opResultBytes, writeOpResult } from './server-frame.js';
+import { readStep, readStepResult, writeStep, writeStepResult } from './step-message.js';
 
 /** The position of a kind is its tag on the wire. See docs/internals/peer-protocol.md. */
 const REQUEST_KINDS = [
@@ -40,6 +41,7 @@ const REQUEST_KINDS = [
   'offer',
   'decide',
   'commits',
+  'step',
 ] as const;
 const REPLY_KINDS = [
   'state',
@@ -53,9 +55,15 @@ const REPLY_KINDS = [
   'result',
   'differs',
   'committed',
+  'stepped',
 ] as const;
 /** Added to the tag of a request in a unanimous ballot. */
 const UNANIMOUS = 0x80;
+/** The position of a ballot's use, times `USE_UNIT`, is added to the tag too. */
+const USES = [undefined, 'write', 'delete', 'finish'] as const;
+const USE_UNIT = 0x20;
+/** Added to the flag of a state's head, if a ledger follows. */
+const WITH_LEDGER = 2;
 /** Ends the ids of a prepare that only deletes. */
 const ONLY_DELETES = new Uint8Array(0);
 const COPY = { none: 0, record: 1, version: 2 } as const;
@@ -73,8 +81,9 @@ export function maxReplyBodyBytes(body: SerialReplyBody): number {
 /** Encodes a request into a shared buffer, which the caller must copy immediately. */
 export function encodeRequestBody(body: SerialRequestBody): Uint8Array {
   const flag = 'isUnanimous' in body && body.isUnanimous === true ? UNANIMOUS : 0;
+  const use = 'use' in body ? USE_UNIT * USES.indexOf(body.use) : 0;
   return writeRequestBody(
-    new FieldWriter().u8(REQUEST_KINDS.indexOf(body.kind) + flag),
+    new FieldWriter().u8(REQUEST_KINDS.indexOf(body.kind) + flag + use),
     body,
   ).view();
 }
@@ -112,6 +121,8 @@ function writeRequestBody(fields: FieldWriter, body: SerialRequestBody): FieldWr
       return fields.u32(body.run.from).u32(body.run.to).optional(body.after, bytes);
     case 'adopt':
       return writeEntries(fields, body.entries);
+    case 'step':
+      return writeStep(fields, body.step);
     case 'forward': {
       const frame = new ProtoWriter(clientOpBytes(body.request));
       writeClientOp(frame, { id: 1, remainingMs: 0, request: body.request });
@@ -123,12 +134,14 @@ function writeRequestBody(fields: FieldWriter, body: SerialRequestBody): FieldWr
 /** @throws BadFrame if the request is malformed */
 export function decodeRequestBody(bytes: Uint8Array): SerialRequestBody {
   const body = decode(bytes, readRequestBody);
+  const use = USES[Math.floor((bytes[0]! % UNANIMOUS) / USE_UNIT)];
+  if (use !== undefined) Object.assign(body, { use });
   return bytes[0]! < UNANIMOUS ? body : Object.assign(body, { isUnanimous: true });
 }
 
 function readRequestBody(fields: FieldReader): SerialRequestBody {
   const bytes = (): Uint8Array => fields.bytes();
-  const kind = REQUEST_KINDS[fields.u8() % UNANIMOUS];
+  const kind = REQUEST_KINDS[fields.u8() % USE_UNIT];
   if (kind === undefined) throw new MalformedFields('an unknown kind');
   switch (kind) {
     case 'inspect':
@@ -187,6 +200,8 @@ function readRequestBody(fields: FieldReader): SerialRequestBody {
       return { kind, run: readRun(fields), after: fields.optional(bytes) };
     case 'adopt':
       return { kind, entries: readEntries(fields) };
+    case 'step':
+      return { kind, step: readStep(fields) };
     case 'forward':
       return { kind, request: only(decodeClientFrame(fields.raw()).ops).request };
   }
@@ -260,6 +275,8 @@ function writeReplyBody(fields: FieldWriter, body: SerialReplyBody): FieldWriter
       return fields.list(body.partitions, (one) => fields.bytes(one)).u48(body.lostBelowMs);
     case 'entries':
       return writeEntries(fields, body.entries).optional(body.until, (key) => fields.bytes(key));
+    case 'stepped':
+      return writeStepResult(fields, body.result);
     case 'result': {
       const frame = new ProtoWriter(opResultBytes(body.result));
       writeOpResult(frame, { id: 1, result: body.result });
@@ -269,7 +286,10 @@ function writeReplyBody(fields: FieldWriter, body: SerialReplyBody): FieldWriter
 }
 
 function writeState(fields: FieldWriter, state: PartitionState): FieldWriter {
-  fields.optional(state.head, ({ ballot, version }) => fields.version(ballot).version(version));
+  const { head, ledger } = state;
+  fields.u8((head ? 1 : 0) + (ledger ? WITH_LEDGER : 0));
+  if (head !== undefined) fields.version(head.ballot).version(head.version);
+  if (ledger !== undefined) fields.bytes(ledger);
   fields.optional(state.open, ({ ballot, proposal }) =>
     writeProposal(fields.version(ballot), proposal),
   );
@@ -314,15 +334,19 @@ function readReplyBody(fields: FieldReader): SerialReplyBody {
       return { kind, partitions: fields.list(() => fields.bytes()), lostBelowMs: fields.u48() };
     case 'entries':
       return { kind, entries: readEntries(fields), until: fields.optional(() => fields.bytes()) };
+    case 'stepped':
+      return { kind, result: readStepResult(fields) };
     case 'result':
       return { kind, result: only(decodeServerFrame(fields.raw()).results).result };
   }
 }
 
 function readState(fields: FieldReader): PartitionState {
+  const flags = fields.u8();
   return {
     kind: 'state',
-    head: fields.optional(() => ({ ballot: fields.version(), version: fields.version() })),
+    head: flags % 2 === 0 ? undefined : { ballot: fields.version(), version: fields.version() },
+    ledger: flags < WITH_LEDGER ? undefined : fields.bytes(),
     open: fields.optional(() => ({ ballot: fields.version(), proposal: readProposal(fields) })),
     watermarkMs: fields.u48(),
     copies: fields.list(() => {

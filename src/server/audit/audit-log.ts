@@ -10,7 +10,7 @@ import {
 } from '../../core/security/audit-views.js';
 import type { Caller, MetadataSource } from '../../core/security/caller.js';
 import type { AuditSetting } from '../../core/security/security-state.js';
-import { CONDITIONS_MAX, WRITES_MAX } from '../../core/transaction.js';
+import { TRANSACTION_KEYS_MAX } from '../../core/transaction.js';
 import type { AuditSink } from '../../env/audit.js';
 import type { NodeEnv } from '../../env/env.js';
 import { asError } from '../../stdx/as-error.js';
@@ -210,13 +210,13 @@ function keysOf(
 ): readonly { readonly kind: string; readonly key: Uint8Array }[] {
   if (request.kind === 'snapshot') {
     const kind = request.keysOnly ? 'exists' : 'get';
-    return request.keys.slice(0, CONDITIONS_MAX).map((key) => ({ kind, key }));
+    return request.keys.slice(0, TRANSACTION_KEYS_MAX).map((key) => ({ kind, key }));
   }
   if (request.kind !== 'transact') return [request];
   // A transaction above the limits is rejected, and must not fill the queue.
-  const read = data === 'all' ? request.conditions.slice(0, CONDITIONS_MAX) : [];
+  const read = data === 'all' ? request.conditions.slice(0, TRANSACTION_KEYS_MAX) : [];
   return [
     ...read.map(({ key }) => ({ kind: 'check', key })),
-    ...request.writes.slice(0, WRITES_MAX),
+    ...request.writes.slice(0, TRANSACTION_KEYS_MAX),
   ];
 }

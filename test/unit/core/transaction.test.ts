@@ -61,9 +61,8 @@ describe('additions', () => {
 describe('transactions', () => {
   it.each<[Flags, string]>([
     [{}, 'is empty'],
-    [{ if: ['{a}x>1'], put: ['{b}x=1'] }, 'do not share a hash tag'],
     [{ put: ['k=1'], delete: ['k'] }, 'twice'],
-    [{ delete: Array.from({ length: 129 }, (_, i) => `{a}${i}`) }, 'at most 128'],
+    [{ delete: Array.from({ length: 10_001 }, (_, i) => `{a}${i}`) }, 'at most 10000'],
     [{ put: [`k=${'x'.repeat(4 << 20)}`] }, 'of keys and values'],
   ])('are refused when invalid (%#)', (flags, message) => {
     expect(transactionRefusal(parse(flags))?.message).toContain(message);

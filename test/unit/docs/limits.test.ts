@@ -4,7 +4,7 @@ import { FEED_LIMITS } from '../../../src/core/feed/feed-limits.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { SCAN_LIMITS } from '../../../src/core/scan/scan-limits.js';
 import { DEFAULT_SETTINGS, SETTINGS } from '../../../src/core/settings.js';
-import { CONDITIONS_MAX, WRITES_MAX } from '../../../src/core/transaction.js';
+import { TRANSACTION_KEYS_MAX } from '../../../src/core/transaction.js';
 import { DATA_LIMITS } from '../../../src/redis/data/data-limits.js';
 import { LISTENER_LIMITS } from '../../../src/redis/listener-limits.js';
 import { SCRIPT_LIMITS } from '../../../src/redis/scripts/script-limits.js';
@@ -19,7 +19,7 @@ const ROWS: Readonly<Record<string, readonly number[]>> = {
   'A key': [LIMITS.keyBytes],
   'A value': [DEFAULT_SETTINGS.valueBytesMax / MIB, SETTINGS['value-limit'].max / MIB],
   'The siblings': [LIMITS.siblings, LIMITS.valueBytesHard / MIB],
-  'The size of a transaction': [CONDITIONS_MAX, WRITES_MAX],
+  'The size of a transaction': [TRANSACTION_KEYS_MAX],
   'The name': [LIMITS.nodeNameLength],
   Namespaces: [LIMITS.namespaces],
   Replicas: [LIMITS.replicationMax],

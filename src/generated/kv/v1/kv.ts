@@ -147,8 +147,8 @@ export interface TransactRequest {
 }
 
 /**
- * All writes apply if all conditions hold beforehand. The keys must share a hash tag, and each is
- * written at most once. Limits: 128 conditions, 128 writes, 4 MiB of keys and values.
+ * All writes apply if all conditions hold beforehand. The keys may have any hash tags, and each is
+ * written at most once. Limits: 10,000 conditions, 10,000 writes, 4 MiB of keys and values.
  */
 export interface Transaction {
   readonly conditions: readonly Condition[];
@@ -161,7 +161,18 @@ export interface Transaction {
    * Set if an earlier attempt had an unknown outcome. A refusal is then stored under the request's
    * id, so that the earlier attempt cannot apply after it.
    */
-  readonly retry?: boolean | undefined;
+  readonly retry?:
+    | boolean
+    | undefined;
+  /**
+   * From the client library: `id` stands for a function whose attempts may differ, and is kept with
+   * this key's hash tag. A failed condition, or a transaction without writes, does not use it up.
+   */
+  readonly idKey?:
+    | Uint8Array
+    | undefined;
+  /** Ends the turn that a snapshot took with the same 16 bytes. */
+  readonly turn?: Uint8Array | undefined;
 }
 
 /** If the key has no value, only `absent` and `still-absent` can hold. */
@@ -211,10 +222,16 @@ export interface Write {
   readonly originMs?: number | undefined;
 }
 
-/** Reads 1 to 128 keys with one hash tag at one instant, in a namespace in serial mode. */
+/** Reads 1 to 10,000 keys at one instant, in a namespace in serial mode. */
 export interface SnapshotQuery {
   readonly keys: readonly Uint8Array[];
   readonly keysOnly: boolean;
+  /**
+   * Waits for a turn on the keys. Other writers then wait for up to `hold_ms`, at most 1 s. It is a
+   * version that is unique to the caller; in a conflict, the lower one wins.
+   */
+  readonly turn?: Uint8Array | undefined;
+  readonly holdMs?: number | undefined;
 }
 
 /** At most 8 MiB of values. */
@@ -1157,7 +1174,7 @@ export const TransactRequest: MessageFns<TransactRequest> = {
 };
 
 function createBaseTransaction(): Transaction {
-  return { conditions: [], writes: [], id: undefined, retry: undefined };
+  return { conditions: [], writes: [], id: undefined, retry: undefined, idKey: undefined, turn: undefined };
 }
 
 export const Transaction: MessageFns<Transaction> = {
@@ -1173,6 +1190,12 @@ export const Transaction: MessageFns<Transaction> = {
     }
     if (message.retry !== undefined) {
       writer.uint32(32).bool(message.retry);
+    }
+    if (message.idKey !== undefined) {
+      writer.uint32(42).bytes(message.idKey);
+    }
+    if (message.turn !== undefined) {
+      writer.uint32(50).bytes(message.turn);
     }
     return writer;
   },
@@ -1220,6 +1243,22 @@ export const Transaction: MessageFns<Transaction> = {
             }
 
             message.retry = reader.bool();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.idKey = reader.bytes();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.turn = reader.bytes();
             continue;
           }
         }
@@ -1488,7 +1527,7 @@ export const Write: MessageFns<Write> = {
 };
 
 function createBaseSnapshotQuery(): SnapshotQuery {
-  return { keys: [], keysOnly: false };
+  return { keys: [], keysOnly: false, turn: undefined, holdMs: undefined };
 }
 
 export const SnapshotQuery: MessageFns<SnapshotQuery> = {
@@ -1498,6 +1537,12 @@ export const SnapshotQuery: MessageFns<SnapshotQuery> = {
     }
     if (message.keysOnly !== false) {
       writer.uint32(16).bool(message.keysOnly);
+    }
+    if (message.turn !== undefined) {
+      writer.uint32(26).bytes(message.turn);
+    }
+    if (message.holdMs !== undefined) {
+      writer.uint32(32).uint32(message.holdMs);
     }
     return writer;
   },
@@ -1529,6 +1574,22 @@ export const SnapshotQuery: MessageFns<SnapshotQuery> = {
             }
 
             message.keysOnly = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.turn = reader.bytes();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.holdMs = reader.uint32();
             continue;
           }
         }

@@ -17,7 +17,8 @@ import type {
 } from '../../../../src/core/serial/serial-messages.js';
 import type { TransactionWrite } from '../../../../src/core/transaction.js';
 import type { Version } from '../../../../src/core/version/version.js';
-import { Draft, type Write } from '../../../../src/node/serial/draft.js';
+import type { Write } from '../../../../src/node/serial/commands.js';
+import { Draft } from '../../../../src/node/serial/draft.js';
 import { Lanes } from '../../../../src/node/serial/lanes.js';
 import { encodeId, hashOf } from '../../../../src/node/serial/receipts.js';
 import { SERIAL_LIMITS } from '../../../../src/node/serial/serial-limits.js';
@@ -169,6 +170,8 @@ describe('a draft', () => {
       hash: hashOf(transaction),
       call: { ...ballotAt(SERIAL_LIMITS.userIdMs), logical: calls++ },
       isRetry: false,
+      isBody: false,
+      turn: undefined,
       ...transaction,
     };
   }

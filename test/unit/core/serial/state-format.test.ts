@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { KvError } from '../../../../src/core/errors.js';
+import { decodeLedger, encodeLedger } from '../../../../src/core/serial/ledger.js';
 import type {
   Proposal,
   Receipt,
@@ -46,6 +47,64 @@ const records = [{ key, value: utf8Encode('v') }];
 const proposal: Proposal = { version, after: ballot, receipts: [receipt], records };
 const run = { from: 1, to: 2 };
 
+const holder = { attempt: version, age: ballot, holdMs: 204, coordinator: 'n1', decider: key };
+const report = {
+  sums: [{ rank: 1, sum: -5n }],
+  refusal: { rank: 0, result: key },
+  validUntilMs: 7,
+};
+const intents = [{ partition: key, version }];
+const outcome = { attempt: ballot, version, isApplied: true, receipt, intents };
+const writes = [{ key, value: key, expiresAtMs: 8, originMs: 9 }];
+const entries = {
+  intents: [{ ...holder, version, id: receipt.id, reads: [key], writes, report }],
+  outcomes: [outcome],
+};
+const ledger = encodeLedger(entries)!;
+const call = { id: receipt.id, hash: receipt.hash, call: version, isRetry: true, isBody: true };
+const part = {
+  ...transaction,
+  ranks: [0, 3],
+  reads: [key],
+  keysOnly: true,
+  call,
+  turn: version,
+  fromMs: 5,
+  passedMs: 4,
+};
+const snapshot = {
+  nowMs: 1,
+  defaultTtlMs: 2,
+  entries: [{ found: true, value: key, version, expiresAtMs: 3 }],
+};
+const STEPS = [
+  { kind: 'intend', ...holder, part, mayWound: true },
+  {
+    kind: 'decide',
+    attempt: version,
+    age: ballot,
+    part,
+    report,
+    intents,
+    above: ballot,
+    call,
+    hasWrites: true,
+    isAddition: false,
+  },
+  { kind: 'abort', attempt: version },
+  { kind: 'resolve', attempt: version, version, outcome, above: ballot },
+  { kind: 'forget', attempt: version },
+  { kind: 'ledger' },
+] as const;
+const STEP_RESULTS = [
+  { kind: 'held', version, report, snapshot },
+  { kind: 'ended', receipt, outcome, snapshot, acks: ['n1'] },
+  { kind: 'repeated', receipt },
+  { kind: 'aborted', passedMs: 3 },
+  { kind: 'ledger', ledger },
+  { kind: 'done' },
+] as const;
+
 const REQUESTS: readonly SerialRequestBody[] = [
   { kind: 'inspect', keys: [key], wantsValues: true },
   { kind: 'prepare', ballot, keys: [key], ids: [receipt.id] },
@@ -71,6 +130,8 @@ const REQUESTS: readonly SerialRequestBody[] = [
   },
   { kind: 'commits', commits: [{ partition: key, ballot, version }] },
   { kind: 'fetch', version },
+  { kind: 'accept', ballot, proposal: { ...proposal, ledger }, use: 'finish', isUnanimous: true },
+  ...STEPS.map((step) => ({ kind: 'step', step }) as const),
   { kind: 'list-open', runs: [run], fenceMs: 4, after: key },
   { kind: 'list-heads', run, after: undefined },
   { kind: 'list-receipts', run, after: key },
@@ -100,6 +161,16 @@ const RESPONSES: readonly SerialReplyBody[] = [
     copies: [undefined, key, version],
     receipts: [receipt],
   },
+  {
+    kind: 'state',
+    head: { ballot, version },
+    ledger,
+    open: undefined,
+    watermarkMs: 1,
+    copies: [],
+    receipts: [],
+  },
+  ...STEP_RESULTS.map((result) => ({ kind: 'stepped', result }) as const),
   { kind: 'rejected', ballot },
   { kind: 'accepted', sequence: 2 ** 40 },
   { kind: 'lacks' },
@@ -127,6 +198,10 @@ describe('serial messages', () => {
     expect(bytes.length).toBeLessThanOrEqual(maxReplyBodyBytes(response));
     for (let end = 0; end < bytes.length; end++)
       expect(() => decodeReplyBody(bytes.subarray(0, end))).toThrow(BadFrame);
+  });
+
+  it('carry a ledger that decodes to what was encoded', () => {
+    expect(decodeLedger(ledger.slice())).toEqual(entries);
   });
 
   it('append a range and its page', () => {

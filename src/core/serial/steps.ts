@@ -1,0 +1,150 @@
+import type { Hash64 } from '../../stdx/hash64.js';
+import { snapshotBytes, type PartitionSnapshot } from '../snapshot.js';
+import { transactionBytes, type Transaction } from '../transaction.js';
+import type { Version } from '../version/version.js';
+import type { Attempt, Holder, IntentName, Outcome, Report } from './ledger.js';
+import type { Receipt } from './serial-messages.js';
+
+/** The identity that makes the retries of a write safe. */
+export interface Call {
+  readonly id: Uint8Array;
+  readonly hash: Hash64;
+  /** The version of the call's first attempt. Its retries share it; a repeat has another. */
+  readonly call: Version;
+  /** Another attempt may still be running, so even a refusal must be stored under the id. */
+  readonly isRetry: boolean;
+  /** The id stands for a function, which runs again if a condition fails. */
+  readonly isBody: boolean;
+}
+
+/** What a transaction or snapshot does in one partition. */
+export interface Part extends Transaction {
+  /** The rank of each condition, and then of each write. */
+  readonly ranks: readonly number[];
+  /** The keys of a snapshot. */
+  readonly reads: readonly Uint8Array[];
+  readonly keysOnly: boolean;
+  /** Set in the anchor, which keeps the call's receipt. */
+  readonly call: Call | undefined;
+  /** The age of the reservations that the part replaces. */
+  readonly turn: Version | undefined;
+  /** All times to live count from here. Undefined if the coordinator's clock is unconfirmed. */
+  readonly fromMs: number | undefined;
+  /** A time that the decider's clock had passed in an earlier attempt, or 0. */
+  readonly passedMs: number;
+}
+
+/** One step of a transaction in one partition. Each is safe to run twice. See TRANSACTIONS.md. */
+export type Step =
+  /** Stores an intent or a reservation. `mayWound` is false if the attempt holds nothing else. */
+  | ({ readonly kind: 'intend'; readonly part: Part; readonly mayWound: boolean } & Holder)
+  /** Ends the attempt in its decider, unless it has been aborted. */
+  | ({
+      readonly kind: 'decide';
+      readonly part: Part;
+      /** What the other partitions found. */
+      readonly report: Report;
+      /** The intents that have writes or the id. */
+      readonly intents: readonly IntentName[];
+      /** The highest version of any intent. */
+      readonly above: Version;
+      readonly call: Call | undefined;
+      /** These two are about the whole transaction. */
+      readonly hasWrites: boolean;
+      readonly isAddition: boolean;
+    } & Attempt)
+  /** Aborts the attempt in its decider, unless it has ended. */
+  | { readonly kind: 'abort'; readonly attempt: Version }
+  /** Removes the attempt's intent, if it has `version`. With an outcome, it applies the intent. */
+  | {
+      readonly kind: 'resolve';
+      readonly attempt: Version;
+      readonly version: Version | undefined;
+      readonly outcome: Outcome | undefined;
+      /** Later writes to the intent's keys get a higher version. */
+      readonly above: Version;
+    }
+  | { readonly kind: 'forget'; readonly attempt: Version }
+  /** Reads the decided ledger. */
+  | { readonly kind: 'ledger' };
+
+export type StepOf<K extends Step['kind']> = Extract<Step, { readonly kind: K }>;
+
+export type StepResult =
+  | {
+      readonly kind: 'held';
+      readonly version: Version;
+      readonly report: Report;
+      readonly snapshot: PartitionSnapshot | undefined;
+    }
+  /** The attempt has applied or was refused, as its `receipt` says. */
+  | {
+      readonly kind: 'ended';
+      readonly receipt: Receipt;
+      readonly outcome: Outcome | undefined;
+      readonly snapshot: PartitionSnapshot | undefined;
+      /** The names of the replicas that voted. */
+      readonly acks: readonly string[];
+    }
+  /** The anchor has the call's receipt. */
+  | { readonly kind: 'repeated'; readonly receipt: Receipt }
+  /** `passedMs` is the expiry that ended the attempt, or 0. */
+  | { readonly kind: 'aborted'; readonly passedMs: number }
+  | { readonly kind: 'ledger'; readonly ledger: Uint8Array | undefined }
+  | { readonly kind: 'done' };
+
+/** Upper bounds on the fixed fields of a step or result, and of each item in one of its lists. */
+const FIXED_BYTES = 1024;
+const ITEM_BYTES = 64;
+
+/** Joins what several partitions found. */
+export function joinReports(reports: readonly Report[]): Report {
+  let refusal: Report['refusal'];
+  let validUntilMs: number | undefined;
+  for (const one of reports) {
+    if (one.refusal !== undefined && one.refusal.rank < (refusal?.rank ?? Infinity))
+      ({ refusal } = one);
+    if (one.validUntilMs !== undefined && one.validUntilMs < (validUntilMs ?? Infinity))
+      ({ validUntilMs } = one);
+  }
+  const sums = reports.flatMap((one) => one.sums).sort((a, b) => a.rank - b.rank);
+  return { sums, refusal, validUntilMs };
+}
+
+/** Returns an upper bound on the encoded size of a step. */
+export function stepBytes(step: Step): number {
+  if (step.kind === 'resolve') return FIXED_BYTES + outcomeBytes(step.outcome);
+  if (step.kind !== 'intend' && step.kind !== 'decide') return FIXED_BYTES;
+  const { part } = step;
+  const bytes =
+    FIXED_BYTES + transactionBytes(part) + 2 * ITEM_BYTES * part.ranks.length + sizeOf(part.reads);
+  if (step.kind === 'intend') return bytes + (step.decider?.length ?? 0);
+  return bytes + reportBytes(step.report) + sizeOf(step.intents.map(({ partition }) => partition));
+}
+
+/** Returns an upper bound on the encoded size of a result. */
+export function stepResultBytes(result: StepResult): number {
+  let bytes = FIXED_BYTES;
+  if ('report' in result) bytes += reportBytes(result.report);
+  if ('receipt' in result) bytes += result.receipt.result.length;
+  if ('ledger' in result) bytes += result.ledger?.length ?? 0;
+  if ('outcome' in result) bytes += outcomeBytes(result.outcome) + FIXED_BYTES * result.acks.length;
+  if ('snapshot' in result && result.snapshot !== undefined)
+    bytes += snapshotBytes(result.snapshot) + ITEM_BYTES * result.snapshot.entries.length;
+  return bytes;
+}
+
+/** Estimates the bytes of an outcome without its fixed fields. */
+export function outcomeBytes(outcome: Outcome | undefined): number {
+  if (outcome === undefined) return 0;
+  const { intents, receipt } = outcome;
+  return sizeOf(intents.map(({ partition }) => partition)) + (receipt?.result.length ?? 0);
+}
+
+function reportBytes({ sums, refusal }: Report): number {
+  return ITEM_BYTES * sums.length + (refusal?.result.length ?? 0);
+}
+
+function sizeOf(keys: readonly Uint8Array[]): number {
+  return keys.reduce((sum, key) => sum + ITEM_BYTES + key.length, 0);
+}

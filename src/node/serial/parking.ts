@@ -1,0 +1,118 @@
+import {
+  compareAttempts,
+  decodeLedger,
+  isSameIntent,
+  type Attempt,
+  type Intent,
+} from '../../core/serial/ledger.js';
+import { byteText } from '../../stdx/byte-text.js';
+import { keysUsedBy, stepOf, type Command } from './commands.js';
+import { isTurnOf } from './ledger-draft.js';
+import type { Place, Resolver } from './resolver.js';
+
+/** A command in a proposer's queue. */
+export interface Parkable {
+  readonly submission: { readonly command: Command };
+  readonly sinceMs: number;
+}
+
+/** The commands of one partition that wait for an intent. They keep their places in the queue. */
+export class Parking<T extends Parkable> {
+  readonly #place: Place;
+  readonly #resolver: Resolver;
+  readonly #onFree: (waiting: T) => void;
+  readonly #blockers = new Map<T, Intent>();
+  /** The intents that the resolver is asking about. */
+  readonly #watched = new Set<Intent>();
+
+  constructor(place: Place, resolver: Resolver, onFree: (waiting: T) => void) {
+    this.#place = place;
+    this.#resolver = resolver;
+    this.#onFree = onFree;
+  }
+
+  has(waiting: T): boolean {
+    return this.#blockers.has(waiting);
+  }
+
+  delete(waiting: T): void {
+    this.#blockers.delete(waiting);
+  }
+
+  add(waiting: T, intent: Intent): void {
+    this.#blockers.set(waiting, intent);
+    for (const watched of this.#watched) if (isSameIntent(intent, watched)) return;
+    this.#watched.add(intent);
+    void this.#resolver
+      .outlast(this.#place, intent, () => this.#waitersOf(intent))
+      .then(() => {
+        this.#watched.delete(intent);
+        this.#free((blocker) => isSameIntent(blocker, intent));
+      });
+  }
+
+  /** Frees the commands whose blockers are not in this ledger. If it is stale, they park again. */
+  freeBy(ledger: Uint8Array | undefined): void {
+    const { intents } = decodeLedger(ledger);
+    this.#free((blocker) => !intents.some((one) => isSameIntent(one, blocker)));
+  }
+
+  /**
+   * Returns the blocker of an earlier command that shares a key with a new intent. Otherwise intents
+   * that alternate on two keys would starve a command that needs both.
+   * @param blocked the commands that the running batch has found blocked
+   */
+  ahead(waiting: T, blocked: ReadonlyMap<T, Intent> | undefined): Intent | undefined {
+    const { command } = waiting.submission;
+    const step = stepOf(command);
+    if (step?.kind !== 'intend') return undefined;
+    const keys = new Set(keysUsedBy(command).map((key) => byteText(key)));
+    for (const [other, blocker] of [...this.#blockers, ...(blocked ?? [])]) {
+      const earlier = other.submission.command;
+      const rival = stepOf(earlier);
+      const isAhead =
+        rival?.kind === 'intend' && rival.mayWound && step.mayWound
+          ? compareAttempts(rival, step) < 0
+          : other.sinceMs <= waiting.sinceMs;
+      // A call must not wait for those that wait for its own reservation.
+      if (!isAhead || isTurnOf(blocker, step.part.turn)) continue;
+      const isShared =
+        earlier.kind === 'scan'
+          ? step.part.writes.length > 0
+          : keysUsedBy(earlier).some((key) => keys.has(byteText(key)));
+      if (isShared) return blocker;
+    }
+    return undefined;
+  }
+
+  #waitersOf(intent: Intent): 'none' | 'younger' | 'older' {
+    let found: 'none' | 'younger' = 'none';
+    for (const [{ submission }, blocker] of this.#blockers) {
+      if (!isSameIntent(blocker, intent)) continue;
+      const step = stepOf(submission.command);
+      const mayWound = step?.kind === 'decide' || (step?.kind === 'intend' && step.mayWound);
+      if (mayWound && compareAttempts(step, intent) < 0) return 'older';
+      found = 'younger';
+    }
+    return found;
+  }
+
+  #free(isGone: (blocker: Intent) => boolean): void {
+    for (const [waiting, blocker] of this.#blockers) {
+      if (!isGone(blocker)) continue;
+      this.#blockers.delete(waiting);
+      this.#onFree(waiting);
+    }
+  }
+}
+
+/** Orders the intents of a batch by age, so that a younger one does not take a key only to lose it. */
+export function oldestFirst<T extends Parkable>(batch: readonly T[]): readonly T[] {
+  const attemptOf = ({ submission }: T): Attempt | undefined => {
+    const step = stepOf(submission.command);
+    return step?.kind === 'intend' && step.mayWound ? step : undefined;
+  };
+  const intents = batch.filter(attemptOf);
+  intents.sort((a, b) => compareAttempts(attemptOf(b)!, attemptOf(a)!));
+  return batch.map((one) => (attemptOf(one) === undefined ? one : intents.pop()!));
+}

@@ -1,0 +1,127 @@
+import type { SnapshotRequest } from '../../core/operations.js';
+import { isSame } from '../../core/serial/paxos-rules.js';
+import {
+  snapshotBytes,
+  valuesRefusal,
+  type KeyState,
+  type PartitionSnapshot,
+} from '../../core/snapshot.js';
+import { assert } from '../../stdx/assert.js';
+import { eachAtOnce } from '../../stdx/at-once.js';
+import type { RunStep } from './resolver.js';
+import type { ProposerParts } from './round.js';
+import { SERIAL_LIMITS } from './serial-limits.js';
+import { Shares, type Share, type WideTask, type WideTransactions } from './wide-transaction.js';
+
+export interface WideSnapshotParts extends Pick<ProposerParts, 'context'> {
+  readonly step: RunStep;
+  readonly transactions: WideTransactions;
+  /** Reads keys of one partition. @throws KvError */
+  readonly read: (keys: readonly Uint8Array[], keysOnly: boolean) => Promise<PartitionSnapshot>;
+}
+
+/** Reads any keys at one instant, and reserves them on request. TRANSACTIONS.md has the argument. */
+export class WideSnapshot {
+  readonly #parts: WideSnapshotParts;
+  readonly #task: WideTask;
+  readonly #request: SnapshotRequest;
+  readonly #shares: readonly Share[];
+  readonly #read = new Map<Share, PartitionSnapshot>();
+  #bytes = 0;
+
+  constructor(parts: WideSnapshotParts, task: WideTask, request: SnapshotRequest) {
+    this.#parts = parts;
+    this.#task = task;
+    this.#request = request;
+    const shares = new Shares();
+    for (const [rank, key] of request.keys.entries()) {
+      const { reads, ranks } = shares.of(key);
+      reads.push(key);
+      ranks.push(rank);
+    }
+    this.#shares = shares.all();
+  }
+
+  /** @throws KvError */
+  async run(): Promise<PartitionSnapshot> {
+    const { read, transactions, context } = this.#parts;
+    const { keysOnly, turn } = this.#request;
+    const shares = this.#shares;
+    const age = turn?.age ?? context.hlc.issue('order');
+    await this.#each(async (share) => {
+      const reading = turn === undefined ? read(share.reads, keysOnly) : this.#reserve(share, turn);
+      this.#note(share, await reading);
+    });
+    if (shares.length > 1 && !(await this.isUnchanged())) {
+      const onRead = this.#note.bind(this);
+      const job = { shares, age, turn: turn?.age, keysOnly, write: undefined, onRead };
+      await transactions.run({ ...job, ...this.#task });
+    }
+    return this.#joined();
+  }
+
+  /** Reads the versions again. If they are the same, all keys had them between the two passes. */
+  async isUnchanged(): Promise<boolean> {
+    let changes = 0;
+    await this.#each(async (share) => {
+      if (changes > 0) return;
+      const { entries } = await this.#parts.read(share.reads, true);
+      const isEqual = ({ found, version }: KeyState, at: number): boolean =>
+        found === entries[at]!.found && isSame(version, entries[at]!.version);
+      if (!this.#read.get(share)!.entries.every(isEqual)) changes += 1;
+    });
+    return changes === 0;
+  }
+
+  async #reserve(
+    { partition, reads }: Share,
+    { age, holdMs }: NonNullable<SnapshotRequest['turn']>,
+  ): Promise<PartitionSnapshot> {
+    const { hlc, router } = this.#parts.context;
+    const { keysOnly } = this.#request;
+    const none = { conditions: [], writes: [], ranks: [], call: undefined, fromMs: undefined };
+    const result = await this.#parts.step(
+      { partition, ...this.#task },
+      {
+        kind: 'intend',
+        attempt: hlc.issue('order'),
+        age,
+        holdMs: Math.min(holdMs, SERIAL_LIMITS.turnMs),
+        coordinator: router.ownId,
+        decider: undefined,
+        mayWound: this.#shares.length > 1,
+        part: { reads, keysOnly, turn: age, passedMs: 0, ...none },
+      },
+    );
+    assert(result.kind === 'held' && result.snapshot !== undefined, 'a reservation reads its keys');
+    return result.snapshot;
+  }
+
+  #each(work: (share: Share) => Promise<void>): Promise<void> {
+    const atOnce = Math.min(this.#shares.length, SERIAL_LIMITS.stepsAtOnce);
+    return eachAtOnce(this.#shares, atOnce, work);
+  }
+
+  /** Checks the size as the values arrive, so that a small request cannot gather far too much. */
+  #note(share: Share, snapshot: PartitionSnapshot): void {
+    const before = this.#read.get(share);
+    this.#bytes += snapshotBytes(snapshot) - (before === undefined ? 0 : snapshotBytes(before));
+    const refusal = valuesRefusal(this.#bytes);
+    if (refusal !== undefined) throw refusal;
+    this.#read.set(share, snapshot);
+  }
+
+  #joined(): PartitionSnapshot {
+    const entries = Array.from<KeyState>({ length: this.#request.keys.length });
+    let nowMs = Infinity;
+    let purgedUntilMs = 0;
+    let defaultTtlMs: number | undefined;
+    for (const [{ ranks }, part] of this.#read) {
+      for (const [at, rank] of ranks.entries()) entries[rank] = part.entries[at]!;
+      nowMs = Math.min(nowMs, part.nowMs);
+      purgedUntilMs = Math.max(purgedUntilMs, part.purgedUntilMs ?? 0);
+      ({ defaultTtlMs } = part);
+    }
+    return { nowMs, defaultTtlMs, purgedUntilMs, entries };
+  }
+}

@@ -1,0 +1,319 @@
+import { expected, KvError } from '../../core/errors.js';
+import { partitionOf } from '../../core/ring/token.js';
+import { ballotAt, higherOf } from '../../core/serial/paxos-rules.js';
+import {
+  joinReports,
+  type Call,
+  type Part,
+  type StepOf,
+  type StepResult,
+} from '../../core/serial/steps.js';
+import type { PartitionSnapshot } from '../../core/snapshot.js';
+import type { Condition, TransactionWrite } from '../../core/transaction.js';
+import type { Version } from '../../core/version/version.js';
+import { assert } from '../../stdx/assert.js';
+import { eachAtOnce } from '../../stdx/at-once.js';
+import { byteText } from '../../stdx/byte-text.js';
+import type { TraceRecorder } from '../routing/trace-recorder.js';
+import { isAddition, type Effect, type Write } from './commands.js';
+import { repeatOf } from './draft.js';
+import { isUserId, resultOf } from './receipts.js';
+import { withoutNames, type Resolution, type Resolver, type RunStep } from './resolver.js';
+import { withOutcome } from './round-failure.js';
+import type { ProposerParts } from './round.js';
+import { SERIAL_LIMITS } from './serial-limits.js';
+
+/** The keys of a request that are in one partition. */
+export interface Share {
+  readonly partition: Uint8Array;
+  readonly conditions: Condition[];
+  readonly writes: TransactionWrite[];
+  readonly reads: Uint8Array[];
+  /** The positions in the request. */
+  readonly ranks: number[];
+}
+
+export interface WideTask {
+  readonly namespace: number;
+  /** Monotonic time. */
+  readonly deadlineMs: number;
+  readonly trace: TraceRecorder | undefined;
+}
+
+/** A call with several shares. */
+interface Job extends WideTask {
+  readonly shares: readonly Share[];
+  readonly age: Version;
+  readonly turn: Version | undefined;
+  readonly keysOnly: boolean;
+  /** Undefined if the call stores nothing. */
+  readonly write: Write | undefined;
+  /** Receives what each share has read. Only those of the last attempt count. @throws KvError */
+  readonly onRead?: (share: Share, snapshot: PartitionSnapshot) => void;
+}
+
+/** A finished transaction, and the replicas that voted for it. */
+interface WideEnd {
+  readonly effect: Effect;
+  readonly acks: readonly string[];
+}
+
+type ResultOf<K extends StepResult['kind']> = Extract<StepResult, { readonly kind: K }>;
+type End = ResultOf<'ended' | 'repeated' | 'aborted'>;
+
+interface Run extends Pick<Part, 'fromMs' | 'passedMs'> {
+  readonly job: Job;
+  readonly decider: Share;
+  readonly attempt: Version;
+  readonly holdMs: number;
+  /** The shares that may have an intent, and the replies of those that do. */
+  readonly held: Map<Share, ResultOf<'held'> | undefined>;
+}
+
+/** Groups the keys of a request by partition, in the order of their first use. */
+export class Shares {
+  readonly #shares = new Map<string, Share>();
+
+  of(key: Uint8Array): Share {
+    const partition = partitionOf(key);
+    const name = byteText(partition);
+    let share = this.#shares.get(name);
+    if (share === undefined) {
+      share = { partition, conditions: [], writes: [], reads: [], ranks: [] };
+      this.#shares.set(name, share);
+    }
+    return share;
+  }
+
+  all(): readonly Share[] {
+    return [...this.#shares.values()];
+  }
+}
+
+/** Coordinates transactions across partitions. TRANSACTIONS.md has the argument. */
+export class WideTransactions {
+  readonly #parts: ProposerParts;
+  readonly #step: RunStep;
+  readonly #resolver: Resolver;
+  /** How often each partition took part, in this period and the one before. */
+  #uses = [new Map<string, number>(), new Map<string, number>()] as const;
+  #usesSinceMs = 0;
+  #releasing = 0;
+
+  constructor(parts: ProposerParts, step: RunStep, resolver: Resolver) {
+    this.#parts = parts;
+    this.#step = step;
+    this.#resolver = resolver;
+  }
+
+  /** @param anchorKey a key of the partition that keeps the receipt @throws KvError */
+  async transact(task: WideTask, write: Write, anchorKey: Uint8Array): Promise<WideEnd> {
+    const { conditions, writes, id, call, turn } = write;
+    const shares = new Shares();
+    shares.of(anchorKey);
+    for (const one of conditions) shares.of(one.key).conditions.push(one);
+    for (const one of writes) shares.of(one.key).writes.push(one);
+    for (const [rank, { key }] of [...conditions, ...writes].entries())
+      shares.of(key).ranks.push(rank);
+    const { end, run } = await this.run({
+      shares: shares.all(),
+      age: turn ?? call,
+      turn,
+      keysOnly: false,
+      write: writes.length > 0 || isUserId(id) ? write : undefined,
+      ...task,
+    });
+    if (end.kind === 'repeated') return { effect: repeatOf(write, end.receipt), acks: [] };
+    const { result } = resultOf(end.receipt, call);
+    const { version } = end.receipt;
+    const untilMs = (run.fromMs ?? this.#parts.context.expiry.latestMs()) + SERIAL_LIMITS.userIdMs;
+    const isRefused = result instanceof KvError;
+    this.#parts.counters.transactions[isRefused ? 'refused' : 'committed'].inc();
+    const effect: Effect = isRefused
+      ? { kind: 'refused', error: result }
+      : { kind: 'written', version, sums: result, untilMs, isRepeat: false };
+    return { effect, acks: end.acks };
+  }
+
+  /** Makes attempts until one is not aborted. @throws KvError */
+  async run(job: Job): Promise<{ end: ResultOf<'ended' | 'repeated'>; run: Run }> {
+    const { clock, hlc, expiry } = this.#parts.context;
+    const decider = this.#deciderOf(job);
+    let holdMs = SERIAL_LIMITS.holdMs + SERIAL_LIMITS.holdMsPerPartition * job.shares.length;
+    for (let passedMs = 0; ; holdMs *= 2) {
+      const leftMs = job.deadlineMs - clock.monotonicMs();
+      const run: Run = {
+        job,
+        decider,
+        attempt: hlc.issue('order'),
+        holdMs: Math.max(0, Math.floor(Math.min(holdMs, leftMs / 2))),
+        fromMs: expiry.isUnconfirmed?.() === true ? undefined : expiry.latestMs(),
+        passedMs,
+        held: new Map(),
+      };
+      const end = await this.#attempt(run);
+      if (end.kind !== 'aborted') return { end, run };
+      this.#parts.counters.transactions.aborted.inc();
+      passedMs = Math.max(passedMs, end.passedMs);
+      if (job.deadlineMs - clock.monotonicMs() <= SERIAL_LIMITS.abortMs) throw contended();
+    }
+  }
+
+  /** The anchor follows from the request alone, so that every retry finds the same receipt. */
+  anchorOf({ shares }: Job, _decider: Share): Share {
+    return shares[0]!;
+  }
+
+  /** Ends intents in the background. Beyond the limit, the owners' upkeep does it. */
+  #inBackground(work: () => Promise<unknown>): void {
+    if (this.#releasing >= SERIAL_LIMITS.releases) return;
+    this.#releasing += 1;
+    void work()
+      .catch(expected)
+      .then(() => (this.#releasing -= 1));
+  }
+
+  async #attempt(run: Run): Promise<End> {
+    const { job, decider, attempt } = run;
+    const { namespace, trace, write } = job;
+    // The rest of the time is for the abort, which makes a failure certain.
+    const leftMs = job.deadlineMs - this.#parts.context.clock.monotonicMs();
+    const deadlineMs = job.deadlineMs - Math.min(SERIAL_LIMITS.abortMs, leftMs / 4);
+    const early = await this.#intendAll(run, deadlineMs).catch(expected);
+    if (early !== undefined) return this.#conclude(run, early);
+    const there = { namespace, partition: decider.partition };
+    const end = await this.#step({ deadlineMs, trace, ...there }, this.#decideStep(run)).catch(
+      expected,
+    );
+    if (!(end instanceof KvError) || write === undefined) return this.#conclude(run, end);
+    const abort = { kind: 'abort', attempt } as const;
+    const known = await this.#step({ deadlineMs: job.deadlineMs, ...there }, abort).catch(expected);
+    // Later, the decider no longer knows whether an attempt without an outcome has committed.
+    const isRecent = this.#parts.context.hlc.read().ms < attempt.ms + SERIAL_LIMITS.retryMs;
+    if (!(known instanceof KvError) && isRecent)
+      return this.#conclude(run, known.kind === 'aborted' ? end : known);
+    // The attempt may have committed, so only its decider can free the intents.
+    this.#inBackground(async () => this.#release(run, await this.#step(there, abort)));
+    throw withOutcome(end, true);
+  }
+
+  /** Stores the intents. Returns the call's receipt, if the anchor has one. @throws KvError */
+  async #intendAll(run: Run, deadlineMs: number): Promise<ResultOf<'repeated'> | undefined> {
+    const { job, attempt, holdMs, held } = run;
+    const { namespace, trace, age } = job;
+    const others = job.shares.filter((share) => share !== run.decider);
+    const coordinator = this.#parts.context.router.ownId;
+    const holder = { attempt, age, holdMs, coordinator, decider: run.decider.partition };
+    let repeated: ResultOf<'repeated'> | undefined;
+    const atOnce = Math.min(others.length, SERIAL_LIMITS.stepsAtOnce);
+    await eachAtOnce(others, atOnce, async (share) => {
+      if (repeated !== undefined) return;
+      held.set(share, undefined);
+      const result = await this.#step(
+        { namespace, partition: share.partition, deadlineMs, trace },
+        { kind: 'intend', part: this.#partOf(run, share), mayWound: true, ...holder },
+      );
+      if (result.kind === 'repeated') repeated = result;
+      if (result.kind !== 'held') return;
+      held.set(share, { ...result, snapshot: undefined });
+      if (result.snapshot !== undefined) job.onRead?.(share, result.snapshot);
+    }).catch((error: unknown) => {
+      if (repeated === undefined || !(error instanceof KvError)) throw error;
+    });
+    return repeated;
+  }
+
+  #decideStep(run: Run): StepOf<'decide'> {
+    const { job, attempt } = run;
+    const { age, write } = job;
+    const held = [...run.held].map(([share, result]) => {
+      assert(result !== undefined, 'an attempt holds all its keys when it is decided');
+      return { share, ...result };
+    });
+    return {
+      kind: 'decide',
+      attempt,
+      age,
+      part: this.#partOf(run, run.decider),
+      report: joinReports(held.map(({ report }) => report)),
+      intents: held
+        .filter(({ share }) => this.#hasWork(run, share))
+        .map(({ share: { partition }, version }) => ({ partition, version })),
+      above: held.reduce((highest, { version }) => higherOf(version, highest), ballotAt(0)),
+      call: write,
+      hasWrites: write !== undefined && write.writes.length > 0,
+      isAddition: write !== undefined && isAddition(write),
+    };
+  }
+
+  /** Frees the intents of an attempt that has ended, or can no longer commit. @throws KvError */
+  #conclude(run: Run, end: StepResult | KvError): End {
+    this.#inBackground(() => this.#release(run, end));
+    if (end instanceof KvError) throw end;
+    assert(
+      end.kind === 'ended' || end.kind === 'repeated' || end.kind === 'aborted',
+      'the decider says how an attempt has ended',
+    );
+    if (end.kind === 'ended' && end.snapshot !== undefined)
+      run.job.onRead?.(run.decider, end.snapshot);
+    return end;
+  }
+
+  #release(run: Run, end: StepResult | KvError): Promise<void> {
+    const { job, attempt, decider } = run;
+    const ended = end instanceof KvError || end.kind !== 'ended' ? undefined : end;
+    const short = ended?.outcome && withoutNames(ended.outcome);
+    const above = ended?.receipt.version ?? attempt;
+    const resolutions = [...run.held].map(([share, held]): Resolution => {
+      const outcome = this.#hasWork(run, share) ? short : undefined;
+      const version = outcome && held?.version;
+      const step = { kind: 'resolve', attempt, version, outcome, above } as const;
+      return { partition: share.partition, step };
+    });
+    const there = { namespace: job.namespace, partition: decider.partition };
+    return this.#resolver.release(there, resolutions, short?.attempt);
+  }
+
+  #hasWork(run: Run, share: Share): boolean {
+    return share.writes.length > 0 || this.#callIn(run, share) !== undefined;
+  }
+
+  #callIn({ job, decider }: Run, share: Share): Call | undefined {
+    return share === this.anchorOf(job, decider) ? job.write : undefined;
+  }
+
+  #partOf(run: Run, share: Share): Part {
+    const { conditions, writes, reads, ranks } = share;
+    const { job, fromMs, passedMs } = run;
+    const { keysOnly, turn } = job;
+    const call = this.#callIn(run, share);
+    return { conditions, writes, reads, ranks, keysOnly, call, turn, fromMs, passedMs };
+  }
+
+  /** Chooses the only partition that writes, or else the busiest, because the decider locks nothing. */
+  #deciderOf({ namespace, shares }: Job): Share {
+    const nowMs = this.#parts.context.clock.monotonicMs();
+    const { periodMs, partitions } = SERIAL_LIMITS.uses;
+    if (nowMs - this.#usesSinceMs >= periodMs || this.#uses[0].size >= partitions)
+      [this.#uses, this.#usesSinceMs] = [[new Map(), this.#uses[0]], nowMs];
+    const [recent, earlier] = this.#uses;
+    let [busiest, most] = [shares[0]!, 0];
+    for (const share of shares) {
+      const name = `${namespace} ${byteText(share.partition)}`;
+      const count = (recent.get(name) ?? 0) + 1;
+      if (count > 1 || recent.size < partitions) recent.set(name, count);
+      const uses = count + (earlier.get(name) ?? 0);
+      if (uses > most) [busiest, most] = [share, uses];
+    }
+    const writers = shares.filter(({ writes }) => writes.length > 0);
+    return writers.length === 1 ? writers[0]! : busiest;
+  }
+}
+
+function contended(): KvError {
+  return new KvError(
+    'KV_CONTENDED',
+    'other transactions used the same keys until this one timed out; nothing was written',
+    { reason: 'contention' },
+  );
+}

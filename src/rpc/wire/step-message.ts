@@ -1,0 +1,174 @@
+import { MalformedFields, type FieldReader, type FieldWriter } from '../../core/fields.js';
+import {
+  readHolder,
+  readIntentNames,
+  readOutcome,
+  readReport,
+  writeHolder,
+  writeIntentNames,
+  writeOutcome,
+  writeReport,
+} from '../../core/serial/ledger.js';
+import { readReceipt, writeReceipt } from '../../core/serial/proposal-fields.js';
+import type { Call, Part, Step, StepResult } from '../../core/serial/steps.js';
+import type { PartitionSnapshot } from '../../core/snapshot.js';
+import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';
+import {
+  decodeSnapshot,
+  decodeTransaction,
+  encodeSnapshot,
+  encodeTransaction,
+} from './mode-message.js';
+
+/** The position of a kind is its tag on the wire. */
+const STEP_KINDS = ['intend', 'decide', 'abort', 'resolve', 'forget', 'ledger'] as const;
+const RESULT_KINDS = ['held', 'ended', 'repeated', 'aborted', 'ledger', 'done'] as const;
+
+export function writeStep(fields: FieldWriter, step: Step): FieldWriter {
+  fields.u8(STEP_KINDS.indexOf(step.kind));
+  switch (step.kind) {
+    case 'intend':
+      return writePart(writeHolder(fields, step), step.part).u8(Number(step.mayWound));
+    case 'decide':
+      writePart(fields.version(step.attempt).version(step.age), step.part);
+      writeIntentNames(writeReport(fields, step.report), step.intents).version(step.above);
+      return writeCall(fields, step.call).u8(Number(step.hasWrites)).u8(Number(step.isAddition));
+    case 'abort':
+    case 'forget':
+      return fields.version(step.attempt);
+    case 'resolve':
+      fields.version(step.attempt).optional(step.version, (one) => fields.version(one));
+      return fields.optional(step.outcome, (one) => writeOutcome(fields, one)).version(step.above);
+    case 'ledger':
+      return fields;
+  }
+}
+
+/** @throws MalformedFields, BadFrame */
+export function readStep(fields: FieldReader): Step {
+  const kind = STEP_KINDS[fields.u8()];
+  if (kind === undefined) throw new MalformedFields('an unknown step');
+  switch (kind) {
+    case 'intend':
+      return { kind, ...readHolder(fields), part: readPart(fields), mayWound: fields.u8() !== 0 };
+    case 'decide':
+      return {
+        kind,
+        attempt: fields.version(),
+        age: fields.version(),
+        part: readPart(fields),
+        report: readReport(fields),
+        intents: readIntentNames(fields),
+        above: fields.version(),
+        call: readCall(fields),
+        hasWrites: fields.u8() !== 0,
+        isAddition: fields.u8() !== 0,
+      };
+    case 'abort':
+    case 'forget':
+      return { kind, attempt: fields.version() };
+    case 'resolve':
+      return {
+        kind,
+        attempt: fields.version(),
+        version: fields.optional(() => fields.version()),
+        outcome: fields.optional(() => readOutcome(fields)),
+        above: fields.version(),
+      };
+    case 'ledger':
+      return { kind };
+  }
+}
+
+function writePart(fields: FieldWriter, part: Part): FieldWriter {
+  fields.bytes(encodeTransaction(part)).list(part.ranks, (rank) => fields.u16(rank));
+  fields.list(part.reads, (key) => fields.bytes(key)).u8(Number(part.keysOnly));
+  writeCall(fields, part.call).optional(part.fromMs, (ms) => fields.u48(ms));
+  return fields.u48(part.passedMs);
+}
+
+function readPart(fields: FieldReader): Part {
+  const { conditions, writes, turn } = decodeTransaction(fields.bytes());
+  return {
+    conditions,
+    writes,
+    turn,
+    ranks: fields.list(() => fields.u16()),
+    reads: fields.list(() => fields.bytes()),
+    keysOnly: fields.u8() !== 0,
+    call: readCall(fields),
+    fromMs: fields.optional(() => fields.u48()),
+    passedMs: fields.u48(),
+  };
+}
+
+function writeCall(fields: FieldWriter, given: Call | undefined): FieldWriter {
+  return fields.optional(given, ({ id, hash, call, isRetry, isBody }) =>
+    fields.bytes(id).u32(hash.hi).u32(hash.lo).version(call).u8(Number(isRetry)).u8(Number(isBody)),
+  );
+}
+
+function readCall(fields: FieldReader): Call | undefined {
+  return fields.optional(() => ({
+    id: fields.bytes(),
+    hash: { hi: fields.u32(), lo: fields.u32() },
+    call: fields.version(),
+    isRetry: fields.u8() !== 0,
+    isBody: fields.u8() !== 0,
+  }));
+}
+
+export function writeStepResult(fields: FieldWriter, result: StepResult): FieldWriter {
+  const snapshot = (one: PartitionSnapshot): FieldWriter => fields.bytes(encodeSnapshot(one));
+  fields.u8(RESULT_KINDS.indexOf(result.kind));
+  switch (result.kind) {
+    case 'held':
+      writeReport(fields.version(result.version), result.report);
+      return fields.optional(result.snapshot, snapshot);
+    case 'ended':
+      return writeReceipt(fields.bytes(result.receipt.id), result.receipt)
+        .optional(result.outcome, (one) => writeOutcome(fields, one))
+        .optional(result.snapshot, snapshot)
+        .list(result.acks, (name) => fields.bytes(utf8Encode(name)));
+    case 'repeated':
+      return writeReceipt(fields.bytes(result.receipt.id), result.receipt);
+    case 'aborted':
+      return fields.u48(result.passedMs);
+    case 'ledger':
+      return fields.optional(result.ledger, (one) => fields.bytes(one));
+    case 'done':
+      return fields;
+  }
+}
+
+/** @throws MalformedFields, BadFrame */
+export function readStepResult(fields: FieldReader): StepResult {
+  const snapshot = (): PartitionSnapshot => decodeSnapshot(fields.bytes());
+  const kind = RESULT_KINDS[fields.u8()];
+  if (kind === undefined) throw new MalformedFields('an unknown result of a step');
+  switch (kind) {
+    case 'held':
+      return {
+        kind,
+        version: fields.version(),
+        report: readReport(fields),
+        snapshot: fields.optional(snapshot),
+      };
+    case 'ended':
+      return {
+        kind,
+        receipt: readReceipt(fields, fields.bytes()),
+        outcome: fields.optional(() => readOutcome(fields)),
+        snapshot: fields.optional(snapshot),
+        acks: fields.list(() => utf8Decode(fields.bytes())),
+      };
+    case 'repeated':
+      return { kind, receipt: readReceipt(fields, fields.bytes()) };
+    case 'aborted':
+      return { kind, passedMs: fields.u48() };
+    case 'ledger':
+      return { kind, ledger: fields.optional(() => fields.bytes()) };
+    case 'done':
+      return { kind };
+  }
+}

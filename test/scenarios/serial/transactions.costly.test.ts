@@ -1,0 +1,312 @@
+import { describe, expect, it } from 'vitest';
+import { KvError } from '../../../src/core/errors.js';
+import type { ClientResult } from '../../../src/core/operations.js';
+import type { Step, StepResult } from '../../../src/core/serial/steps.js';
+import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
+import { NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
+import { utf8Encode } from '../../../src/stdx/bytes.js';
+import { Deferred } from '../../../src/stdx/deferred.js';
+import {
+  absent,
+  add,
+  present,
+  put,
+  snapshot,
+  transact,
+  wideCluster,
+} from '../../support/serial/wide-cluster.js';
+
+type Stage = Awaited<ReturnType<typeof wideCluster>>;
+
+/** On a new node, `a` decides this, and `b` gets the intent. */
+const TRANSFER = [add('a', -1), add('b', 1)];
+const NEVER = new Deferred<StepResult>().promise;
+
+/** Holds back the next step of a kind, until the test calls the result. */
+function delay({ hooks }: Stage, kind: Step['kind']): () => void {
+  const gate = new Deferred<void>();
+  hooks.intercept = (step, _, run) => {
+    if (step.kind !== kind) return undefined;
+    hooks.intercept = undefined;
+    return gate.promise.then(run);
+  };
+  return () => gate.resolve();
+}
+
+function versionAt({ cluster }: Stage, writerLo = 1) {
+  const ms = Math.floor(cluster.machine('n1').clock.wallMs());
+  return { ms, logical: 0, writerHi: 1 << 20, writerLo };
+}
+
+describe('a transaction across partitions', () => {
+  it('applies whole with one version, or names its first failed condition, and leaves nothing', async () => {
+    const { call, read, wait, ledgers } = await wideCluster();
+    const written = await call(transact([add('a', 5), put('c', 'x'), add('b', 7)]));
+    expect(written).toMatchObject({ sums: [5n, 7n], repeated: false });
+    const { version } = written as ClientResult;
+    expect(await call(snapshot(['b', 'c', 'a']), 'n2')).toMatchObject({
+      snapshot: { entries: [{ version }, { version }, { version }] },
+    });
+    expect(await call(transact(TRANSFER, [present('a'), absent('b'), absent('a')]))).toMatchObject({
+      code: 'KV_CONDITION_FAILED',
+      condition: { index: 1, found: true },
+    });
+    expect(await call(transact([add('a', 1), add('c', 1)]))).toMatchObject({
+      code: 'KV_NOT_A_COUNTER',
+    });
+    expect(await read('a', 'b', 'c')).toEqual(['5', '7', 'x']);
+    await wait(200);
+    expect(ledgers()).toBe(0);
+  });
+
+  it('waits for the end of an upgrade', async () => {
+    const { call } = await wideCluster((cluster) => {
+      cluster.settings = DEFAULT_SETTINGS;
+    });
+    expect(await call(transact(TRANSFER))).toMatchObject({
+      reason: 'unfinished-upgrade',
+      hints: ['kv cluster upgrade --finish'],
+    });
+  });
+
+  it('keeps the total in every snapshot, while transfers cross on three nodes', async () => {
+    const { cluster, send, valuesIn, read } = await wideCluster();
+    const keys = ['a', 'b', 'c', 'd'];
+    const work = async (worker: number): Promise<void> => {
+      for (let i = 0; i < 12; i++) {
+        const node = `n${1 + (worker % 3)}`;
+        const [from, to] = [keys[(worker + i) % 4]!, keys[(worker + i + 1 + (i % 3)) % 4]!];
+        if (worker < 6)
+          expect(await send(transact([add(from, -3), add(to, 3)]), node)).toMatchObject({
+            kind: 'written',
+          });
+        else
+          expect(
+            valuesIn(await send(snapshot(keys), node)).reduce(
+              (sum, one) => sum + Number(one ?? 0),
+              0,
+            ),
+          ).toBe(0);
+      }
+    };
+    await cluster.run(Promise.all([0, 1, 2, 3, 4, 5, 6, 7].map(work)));
+    expect(await read(...keys)).toEqual(['0', '0', '0', '0']);
+  });
+
+  it('applies an id once, whichever partition decides', async () => {
+    const { call, read } = await wideCluster();
+    const pay = transact(TRANSFER, [], { id: 'pay' });
+    for (const other of ['x', 'y']) await call(transact([add('b', 0), add(other, 0)]));
+    expect(await call(pay)).toMatchObject({ sums: [-1n, 1n], repeated: false });
+    for (const node of ['n2', 'n1'])
+      expect(await call(pay, node)).toMatchObject({ sums: [-1n, 1n], repeated: true });
+    expect(await read('a', 'b')).toEqual(['-1', '1']);
+  });
+
+  it('does not let two that check each other both commit', async () => {
+    const { cluster, send } = await wideCluster();
+    const results = await cluster.run(
+      Promise.all([
+        send(transact([put('a', '1')], [absent('b')]), 'n1'),
+        send(transact([put('b', '1')], [absent('a')]), 'n2'),
+      ]),
+    );
+    expect(results.filter((one) => one instanceof KvError)).toMatchObject([
+      { code: 'KV_CONDITION_FAILED' },
+    ]);
+  });
+});
+
+describe('after its coordinator has stopped', () => {
+  it.each([
+    ['decide', [undefined, undefined]],
+    ['resolve', ['-1', '1']],
+  ] as const)('before `%s`, the next reader ends it', async (kind, values) => {
+    const stage = await wideCluster();
+    delay(stage, kind);
+    void stage.send(transact(TRANSFER));
+    await stage.wait(50);
+    stage.cluster.kill('n1');
+    expect(await stage.read('a', 'b')).toEqual(values);
+  });
+
+  it('a direct read and a scan see the answered transaction', async () => {
+    const stage = await wideCluster();
+    const { client: kv } = stage.cluster.client('c');
+    const where = { namespace: NAMESPACE };
+    await stage.cluster.run(kv.get('b', where));
+    delay(stage, 'resolve');
+    await stage.call(transact(TRANSFER));
+    await stage.wait(50);
+    expect((await stage.cluster.run(kv.get('b', where))).text()).toBe('1');
+    delay(stage, 'resolve');
+    await stage.call(transact([put('c', '1'), put('d', '1')]));
+    await stage.wait(50);
+    const count = async (): Promise<number> => {
+      const found = [];
+      for await (const entry of kv.scan(where)) found.push(entry);
+      return found.length;
+    };
+    expect(await stage.cluster.run(count())).toBe(4);
+  });
+
+  it('the owners end it by themselves, even after a restart of all', async () => {
+    const stage = await wideCluster();
+    delay(stage, 'resolve');
+    await stage.call(transact(TRANSFER));
+    await stage.wait(100);
+    expect(stage.ledgers()).toBe(6);
+    for (const name of ['n1', 'n2', 'n3']) stage.cluster.kill(name);
+    await Promise.all(['n1', 'n2', 'n3'].map((name) => stage.cluster.start(name)));
+    await stage.wait(20_000);
+    expect(stage.ledgers()).toBe(0);
+    expect(await stage.read('a', 'b')).toEqual(['-1', '1']);
+  });
+});
+
+describe('a late or repeated step', () => {
+  it('cannot commit an attempt that a reader has aborted', async () => {
+    const stage = await wideCluster();
+    const resume = delay(stage, 'decide');
+    const slow = stage.send(transact(TRANSFER));
+    await stage.wait(50);
+    expect(await stage.read('b')).toEqual([undefined]);
+    await stage.call(transact([put('b', '10')]), 'n2');
+    resume();
+    expect(await stage.cluster.run(slow)).toMatchObject({ sums: [-1n, 11n] });
+    expect(await stage.read('a', 'b')).toEqual(['-1', '11']);
+  });
+
+  it('stores an intent that no outcome names', async () => {
+    const stage = await wideCluster();
+    const intends: (() => Promise<StepResult>)[] = [];
+    stage.hooks.intercept = (step, _, run) => {
+      if (step.kind === 'intend') intends.push(run);
+      return step.kind === 'forget' ? NEVER : undefined;
+    };
+    await stage.call(transact(TRANSFER));
+    await stage.wait(50);
+    await stage.call(transact([put('b', '10')]));
+    expect(await stage.cluster.run(intends[0]!())).toMatchObject({ kind: 'held' });
+    expect(await stage.read('a', 'b')).toEqual(['-1', '10']);
+  });
+
+  it('makes no second outcome for a `decide` with an id and no writes', async () => {
+    const stage = await wideCluster();
+    for (const other of ['x', 'y']) await stage.call(transact([add('b', 0), add(other, 0)]));
+    const decides: (() => Promise<StepResult>)[] = [];
+    stage.hooks.intercept = (step, _, run) => void (step.kind === 'decide' && decides.push(run));
+    const check = transact([], [absent('a'), present('b')], { id: 'check' });
+    const { version } = (await stage.call(check)) as ClientResult;
+    await stage.wait(50);
+    expect(await stage.cluster.run(decides[0]!())).toMatchObject({
+      receipt: { version },
+      outcome: undefined,
+    });
+    expect(await stage.call(check, 'n2')).toMatchObject({ version, repeated: true });
+  });
+
+  it('reports a commit whose reply was lost', async () => {
+    const stage = await wideCluster();
+    stage.hooks.intercept = (step, _, run) =>
+      step.kind === 'decide'
+        ? run().then(() => Promise.reject(new KvError('KV_UNAVAILABLE', 'lost')))
+        : undefined;
+    expect(await stage.call(transact(TRANSFER))).toMatchObject({ sums: [-1n, 1n] });
+  });
+
+  it('applies once when two attempts of one call cross', async () => {
+    const stage = await wideCluster();
+    for (const other of ['x', 'y']) await stage.call(transact([add('b', 0), add(other, 0)]));
+    const request = transact(TRANSFER, [], { version: versionAt(stage), isRetry: true });
+    const startMs = stage.cluster.scheduler.nowMs();
+    const both = await stage.cluster.run(
+      Promise.all([stage.send(request, 'n1'), stage.send(request, 'n2')]),
+    );
+    expect(both).toMatchObject([{ sums: [-1n, 1n] }, { sums: [-1n, 1n] }]);
+    // Neither has waited until the other's intent was overdue.
+    expect(stage.cluster.scheduler.nowMs() - startMs).toBeLessThan(200);
+    expect(await stage.read('a', 'b')).toEqual(['-1', '1']);
+  });
+});
+
+describe('expiry', () => {
+  const GUARDED = transact([put('a', 'written')], [present('lock')]);
+
+  it('stops a write whose lock expires before the commit', async () => {
+    const stage = await wideCluster();
+    await stage.call(transact([put('lock', 'mine', 1_000)]));
+    await stage.wait(900);
+    const resume = delay(stage, 'decide');
+    const guarded = stage.send(GUARDED);
+    await stage.wait(150);
+    resume();
+    expect(await stage.cluster.run(guarded)).toMatchObject({ code: 'KV_CONDITION_FAILED' });
+  });
+
+  it("ends a transaction whose decider's clock is ahead of a lock's expiry", async () => {
+    const stage = await wideCluster();
+    await stage.call(transact([put('lock', 'mine', 5_000)]));
+    // The decider has seen the expiry pass, and the clocks of the lock's owners have not.
+    stage.hooks.intercept = (step) => {
+      if (step.kind !== 'decide' || step.report.validUntilMs === undefined) return undefined;
+      return Promise.resolve({ kind: 'aborted', passedMs: step.report.validUntilMs });
+    };
+    expect(await stage.call(GUARDED)).toMatchObject({ code: 'KV_CONDITION_FAILED' });
+    expect(await stage.read('a', 'lock')).toEqual([undefined, undefined]);
+  });
+
+  it('is not delayed by a reservation', async () => {
+    const stage = await wideCluster();
+    await stage.call(transact([put('lock', 'mine', 1_000)]));
+    await stage.wait(900);
+    const age = versionAt(stage);
+    expect(
+      stage.valuesIn(await stage.call(snapshot(['lock'], { turn: { age, holdMs: 1_000 } }))),
+    ).toEqual(['mine']);
+    await stage.wait(200);
+    const renew = transact([put('lock', 'again')], [present('lock')], { turn: age });
+    expect(await stage.call(renew)).toMatchObject({ code: 'KV_CONDITION_FAILED' });
+    await stage.wait(100);
+    expect(stage.ledgers()).toBe(0);
+  });
+});
+
+describe('a waiting command', () => {
+  it('is not starved by intents that alternate on its two keys', async () => {
+    const stage = await wideCluster();
+    const { cluster, send } = stage;
+    const sleep = (ms: number) =>
+      new Promise<void>((done) => void cluster.scheduler.after(ms, done));
+    // Each intent lasts for 40 ms, and the two chains overlap.
+    stage.hooks.intercept = (step, _, run) =>
+      step.kind === 'decide' ? sleep(40).then(run) : undefined;
+    const state = { isDone: false };
+    const chain = async (key: string): Promise<void> => {
+      while (!state.isDone) await send(transact([add(`own-${key.at(-1)}`, 1)], [absent(key)]));
+    };
+    const chains = [chain('{t}x'), sleep(20).then(() => chain('{t}y'))];
+    await stage.wait(100);
+    const startMs = cluster.scheduler.nowMs();
+    const both = transact([
+      { kind: 'delete', key: utf8Encode('{t}x') },
+      { kind: 'delete', key: utf8Encode('{t}y') },
+    ]);
+    expect(await stage.call(both)).toMatchObject({ kind: 'written' });
+    expect(cluster.scheduler.nowMs() - startMs).toBeLessThan(200);
+    state.isDone = true;
+    await cluster.run(Promise.all(chains));
+  });
+
+  it('says that it timed out behind a transaction', async () => {
+    const stage = await wideCluster();
+    await stage.call(snapshot(['a'], { turn: { age: versionAt(stage), holdMs: 1_000 } }));
+    const owner = stage.cluster.replicas('n1', 'a')[0];
+    expect(await stage.call(transact(TRANSFER), owner, 600)).toMatchObject({
+      code: 'KV_CONTENDED',
+      outcome: 'not_applied',
+    });
+    await stage.wait(1_000);
+    expect(await stage.call(transact(TRANSFER))).toMatchObject({ sums: [-1n, 1n] });
+  });
+});
