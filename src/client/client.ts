@@ -28,10 +28,9 @@ import {
 } from './input/arguments.js';
 import { repairCall, type RepairInput } from './input/repair-input.js';
 import { DeleteRequest, PutRequest, ReadRequest } from './input/key-requests.js';
-import { transactRequest, writeRequest } from './input/requests.js';
+import { commitRequest, snapshotRequest, transactRequest, writeRequest } from './input/requests.js';
 import { transactionOf, type TransactionInput } from './input/transaction-input.js';
 import type { Merge } from './merges.js';
-import { ConflictQueues } from './operations/conflict-queues.js';
 import { Dispatcher, type ClientStats } from './operations/dispatcher.js';
 import { entriesOf, forBulkCall, keysOf, runMany, type GivenKey } from './operations/many-keys.js';
 import type { OpenCalls } from './operations/open-calls.js';
@@ -62,6 +61,8 @@ export type { ClientOptions, ReadOptions, WriteOptions };
 export type ReadResult = Extract<ClientResult, { readonly kind: 'read' }>;
 export type WriteResult = Extract<ClientResult, { readonly kind: 'written' }>;
 
+type Body<T> = (t: TransactionScope) => T | Promise<T>;
+
 /** The result of `add`. `value` is the counter after the addition. */
 export type AddResult = WriteResult & { readonly value: bigint };
 
@@ -76,7 +77,6 @@ export class KvClient {
   readonly #pin: ClusterPin;
   readonly #nodes: NodeCalls;
   readonly #calls: OpenCalls;
-  readonly #conflicts: ConflictQueues;
   readonly #timeoutMs: number;
 
   constructor(options: ClientOptions) {
@@ -90,7 +90,6 @@ export class KvClient {
     this.#dispatcher = new Dispatcher(options);
     ({ pin: this.#pin, nodes: this.#nodes, calls: this.#calls } = this.#dispatcher);
     this.#timeoutMs = this.#dispatcher.timeoutMs;
-    this.#conflicts = new ConflictQueues(options.clock);
   }
 
   /**
@@ -154,8 +153,8 @@ export class KvClient {
   }
 
   /**
-   * Applies all writes if all conditions hold, in a `serial` namespace. The keys must share a hash
-   * tag. The `ttlMs` option applies to writes that have none.
+   * Applies all writes if all conditions hold, in a `serial` namespace. The keys may have any hash
+   * tags. The `ttlMs` option applies to writes that have none.
    * @throws KvError KV_CONDITION_FAILED with the key's state in `condition`; otherwise as for `add`
    */
   async transact(input: TransactionInput, options: TransactOptions = {}): Promise<WriteResult> {
@@ -167,32 +166,55 @@ export class KvClient {
   }
 
   /**
-   * Runs `body` as one transaction on keys with the given hash tag, in a `serial` namespace, and
-   * returns its result. `body` runs again if a key that it read has changed, so it should have no
-   * other side effects. If it throws, nothing is written.
-   * @throws KvError KV_CONDITION_FAILED if conflicts last for `timeoutMs`; otherwise as for `put`
+   * Runs `body` as one transaction in a `serial` namespace, and returns its result. `body` runs again
+   * if a key that it read has changed, so it should have no other side effects. If it throws, nothing
+   * is written. With `tag`, it may use only keys with that hash tag. With the option `id`, it applies
+   * once in 24 hours, and a repeat returns `undefined`.
+   * @throws KvError KV_CONTENDED if conflicts last for `timeoutMs`; otherwise as for `add`
    */
-  async transaction<T>(
+  transaction<T>(body: Body<T>, options?: WriteOptions & { readonly id?: undefined }): Promise<T>;
+  transaction<T>(body: Body<T>, options: TransactOptions): Promise<T | undefined>;
+  transaction<T>(
     tag: BytesLike,
-    body: (t: TransactionScope) => T | Promise<T>,
-    options: WriteOptions = {},
-  ): Promise<T> {
+    body: Body<T>,
+    options?: WriteOptions & { readonly id?: undefined },
+  ): Promise<T>;
+  transaction<T>(tag: BytesLike, body: Body<T>, options: TransactOptions): Promise<T | undefined>;
+  async transaction<T>(
+    first: BytesLike | Body<T>,
+    second?: Body<T> | TransactOptions,
+    third?: TransactOptions,
+  ): Promise<T | undefined> {
+    const hasTag = typeof first !== 'function';
+    // The first argument tells the two forms apart, and the checks below cover the others.
+    const [body, options = {}] = (hasTag ? [second, third] : [first, second]) as [
+      Body<T>,
+      TransactOptions?,
+    ];
     FUNCTION('body', body);
-    // It takes no `id`, which could not cover attempts with different content.
-    checkOptions<WriteOptions>(options, WRITE_OPTIONS);
-    const { clock, random, namespace = 'default' } = this.#options;
+    checkOptions<TransactOptions>(options, TRANSACT_OPTIONS);
+    const defaults = this.#options;
     // With an explicit level, even the reads fail in a namespace of another mode.
-    const { ttlMs, ...serial } = { ...options, level: options.level ?? 'serial' };
-    const bytes = bytesOf('tag', tag);
+    const { ttlMs, id, ...serial } = { ...options, level: options.level ?? 'serial' };
+    const tag = hasTag ? bytesOf('tag', first) : undefined;
     const parts: TransactionParts = {
-      tag: bytes,
-      ticket: this.#conflicts.ticket(`${options.namespace ?? namespace} ${toHex(bytes)}`),
-      clock,
-      random,
+      tag,
+      hasId: typeof id === 'string',
+      clock: defaults.clock,
+      random: defaults.random,
       timeoutMs: options.timeoutMs ?? this.#timeoutMs,
       isLevelGiven: options.level !== undefined,
       get: (key) => this.#calls.step(() => this.get(key, serial)),
-      commit: (input) => this.#calls.step(() => this.transact(input, { ttlMs, ...serial })),
+      snapshot: async (query, timeoutMs) => {
+        const request = snapshotRequest(query, serial, defaults);
+        const run = () => this.#dispatcher.run(request, { ...serial, timeoutMs });
+        const result = await this.#calls.step(run);
+        return result.kind === 'read' ? result.snapshot : undefined;
+      },
+      commit: (input, turn) => {
+        const request = transactRequest(input, { ttlMs, id, ...serial }, defaults);
+        return this.#calls.step(() => this.#write(commitRequest(request, { tag, turn }), serial));
+      },
     };
     return await this.#calls.run(() => runTransaction(parts, body));
   }

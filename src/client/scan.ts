@@ -1,5 +1,5 @@
 import { canonicalLevel } from '../core/consistency-level.js';
-import { badUsage } from '../core/errors.js';
+import { badUsage, KvError } from '../core/errors.js';
 import { cursorAfter, decodeCursor } from '../core/scan/scan-cursor.js';
 import { checkedFilter } from '../core/scan/scan-filter.js';
 import type { ScanRequest, ScanResult } from '../core/scan/scan-messages.js';
@@ -35,8 +35,10 @@ export interface ScanOptions extends Omit<ReadOptions, 'trace'> {
   readonly keysOnly?: boolean | undefined;
   /** Stops after this many keys. */
   readonly limit?: number | undefined;
-  /** Maximum keys per page. Nodes return at most 1,000. */
+  /** Maximum keys per page. Nodes return at most 1,000, or 10,000 for a snapshot. */
   readonly pageSize?: number | undefined;
+  /** Fails before the first key, unless the whole scan is a snapshot. Needs a hash tag and `serial` mode. */
+  readonly snapshot?: boolean | undefined;
   /** Continues an earlier scan, which must have had the same namespace and filters. */
   readonly cursor?: string | undefined;
 }
@@ -48,6 +50,8 @@ export interface ScanPage {
   readonly cursor: string | undefined;
   /** The share of the ring that is done, from 0 to 1. Within a hash tag it is 0 until the end. */
   readonly progress: number;
+  /** Only for a hash tag in a `serial` namespace: whether this page is the whole scan, and so a snapshot. */
+  readonly isSnapshot?: boolean | undefined;
 }
 
 const atLeast = (min: number, given: unknown): boolean => typeof given === 'number' && given >= min;
@@ -68,6 +72,7 @@ const SCAN_OPTIONS = {
   newerThanMs: AGE,
   olderThanMs: AGE,
   keysOnly: FLAG,
+  snapshot: FLAG,
   limit: check('a whole number, 0 or more', (given) => isWhole(given) && atLeast(0, given)),
   pageSize: check('a whole number, 1 or more', (given) => isWhole(given) && atLeast(1, given)),
   cursor: TEXT,
@@ -88,6 +93,7 @@ export class Scan implements AsyncIterable<ScanEntry> {
   #cursor = START_CURSOR;
   /** Set while a page is partly consumed. Most loops never ask for the cursor of each key. */
   #lastKey: Uint8Array | undefined;
+  #isSnapshot = false;
 
   /** @throws TypeError for a wrong option, KvError KV_USAGE for an impossible filter or cursor @internal */
   constructor(source: PageSource, options: ScanOptions) {
@@ -103,6 +109,11 @@ export class Scan implements AsyncIterable<ScanEntry> {
   get cursor(): string | undefined {
     if (this.#lastKey !== undefined) return cursorAfter(this.#cursor, this.#lastKey);
     return this.#cursor === '' ? undefined : this.#cursor;
+  }
+
+  /** Whether all the entries are from one instant. It is known from the first entry or page on. */
+  get isSnapshot(): boolean {
+    return this.#isSnapshot;
   }
 
   /** @throws KvError if no node can serve a page in time; `cursor` then still resumes the scan */
@@ -123,12 +134,13 @@ export class Scan implements AsyncIterable<ScanEntry> {
   async *pages(options?: never): AsyncGenerator<ScanPage, void, undefined> {
     refuseOptions(options);
     const { keysOnly } = this.#request;
-    for await (const { entries, cursor, progress } of this.#results(keysOnly)) {
+    for await (const { entries, cursor, progress, isSnapshot } of this.#results(keysOnly)) {
       this.#moveTo(cursor);
       yield {
         entries: entries.map((entry) => new ScanEntry(entry, keysOnly)),
         cursor: this.cursor,
         progress,
+        ...(isSnapshot === undefined ? {} : { isSnapshot: this.#isSnapshot }),
       };
     }
   }
@@ -158,6 +170,9 @@ export class Scan implements AsyncIterable<ScanEntry> {
         { ...this.#request, keysOnly, cursor, pageSize },
         this.#options,
       );
+      const isWholeScan = cursor === '' && page.entries.length >= left;
+      this.#isSnapshot = page.isSnapshot === true || (page.isSnapshot === false && isWholeScan);
+      if (this.#options.snapshot === true && !this.#isSnapshot) throw noSnapshot(page, cursor);
       yield page;
       if (page.cursor === '') return;
       cursor = page.cursor;
@@ -173,6 +188,17 @@ export class Scan implements AsyncIterable<ScanEntry> {
     this.#cursor = cursor;
     this.#lastKey = lastKey;
   }
+}
+
+function noSnapshot({ isSnapshot }: ScanResult, cursor: string): KvError {
+  if (isSnapshot === undefined || cursor !== '')
+    return badUsage(
+      'a scan is a snapshot only for one hash tag in a serial namespace, from its start: name the tag, and give no cursor',
+    );
+  return new KvError(
+    'KV_VALUE_TOO_LARGE',
+    'the keys do not fit one snapshot, which is one page of at most 10,000 keys and 4 MiB: scan a smaller range',
+  );
 }
 
 function requestOf(options: ScanOptions, defaults: PageSource['options']): ScanRequest {

@@ -1,13 +1,17 @@
 import { adviseProgram } from '../core/caller-advice.js';
 import { KvError } from '../core/errors.js';
+import type { SnapshotRequest } from '../core/operations.js';
+import type { KeyState, PartitionSnapshot } from '../core/snapshot.js';
 import {
   partitionRefusal,
   sumOf,
+  TRANSACTION_KEYS_MAX,
   type Condition,
   type Transaction,
   type TransactionWrite,
 } from '../core/transaction.js';
 import { expiresAtRefusal } from '../core/version/time-to-live.js';
+import type { Version } from '../core/version/version.js';
 import type { Clock } from '../env/clock.js';
 import { pause } from '../env/pause.js';
 import type { Random } from '../env/random.js';
@@ -15,20 +19,27 @@ import { copyBytes, toHex, utf8Encode } from '../stdx/bytes.js';
 import { getResult, type GetResult } from './get-result.js';
 import { bytesOf, checkOptions, refuseOptions, type BytesLike } from './input/arguments.js';
 import { ADD_EXPIRY, PUT_EXPIRY, writeOf, type Expiry } from './input/transaction-input.js';
-import type { QueueTicket } from './operations/conflict-queues.js';
 
 /** What a transaction needs from its client. */
 export interface TransactionParts {
-  readonly tag: Uint8Array;
+  /** If given, every key must have it. */
+  readonly tag: Uint8Array | undefined;
+  readonly hasId: boolean;
   readonly clock: Clock;
   readonly random: Random;
-  readonly ticket: QueueTicket;
   /** No new attempt starts after this time. */
   readonly timeoutMs: number;
   /** Whether the caller chose the level, so that an error may refer to it. */
   readonly isLevelGiven: boolean;
   readonly get: (key: Uint8Array) => Promise<GetResult>;
-  readonly commit: (transaction: Transaction) => Promise<unknown>;
+  readonly snapshot: (
+    query: Pick<SnapshotRequest, 'keys' | 'turn'>,
+    timeoutMs: number,
+  ) => Promise<PartitionSnapshot | undefined>;
+  readonly commit: (
+    transaction: Transaction,
+    turn: Version | undefined,
+  ) => Promise<{ readonly repeated?: boolean | undefined }>;
 }
 
 /** The reads and writes of one attempt. Writes are buffered until the function returns. */
@@ -41,86 +52,121 @@ export interface TransactionScope {
   add(key: BytesLike, amount: number | bigint, options?: Pick<Expiry, 'ttlMs'>): void;
 }
 
-/** Bounds of the delay after a first conflict: in durations of that attempt, and in ms. */
+/** Bounds of the delay after a turn has not helped: in durations of that attempt, and in ms. */
 const DELAY_ATTEMPTS = 4;
 const DELAY_MAX_MS = 200;
+/** A turn lasts this long, plus twice the time that the function took before. */
+const TURN_MS = 100;
+
+/** The keys that an attempt has read in one snapshot before its function runs, by their hex. */
+interface Start {
+  readonly states: ReadonlyMap<string, { readonly key: Uint8Array; readonly state: KeyState }>;
+  readonly turn: Version | undefined;
+}
+
+const FRESH: Start = { states: new Map(), turn: undefined };
 
 /**
  * Runs `body`, then commits its writes on the condition that every key it read is unchanged. All
- * reads and writes therefore take effect at the instant of the commit.
+ * reads and writes therefore take effect at the instant of the commit. Returns undefined if another
+ * call has applied the id.
  *
  * Only a failed condition causes another attempt. A commit with an unknown outcome never does,
- * because both attempts could apply.
+ * because both attempts could apply. The next attempt reads the known keys in one snapshot, and
+ * waits for a turn on them if it will probably write.
  */
 export async function runTransaction<T>(
   parts: TransactionParts,
   body: (scope: TransactionScope) => T | Promise<T>,
-): Promise<T> {
-  const { clock, random, ticket } = parts;
+): Promise<T | undefined> {
+  const { clock, random } = parts;
   const deadlineMs = clock.monotonicMs() + parts.timeoutMs;
-  try {
-    for (let attempts = 1; ; attempts++) {
-      const beganMs = clock.monotonicMs();
-      const attempt = new Attempt(parts, deadlineMs);
-      const end = await attempt.run(body);
-      if (!(end instanceof KvError)) return end.result;
-      // The delay shrinks with each conflict. A growing one would let the last winner, which does
-      // not wait at all, starve the other clients.
-      const failedMs = clock.monotonicMs();
-      const boundMs = Math.min(DELAY_MAX_MS, DELAY_ATTEMPTS * (failedMs - beganMs));
-      const retryMs = failedMs + 1 + (boundMs / attempts) * random.nextFloat();
-      if (retryMs >= deadlineMs || !(await ticket.wait(attempt.keysRead(), deadlineMs)))
-        throw timedOut(end, attempts);
-      const delayMs = retryMs - clock.monotonicMs();
-      if (delayMs > 0) await pause(clock, delayMs);
-    }
-  } finally {
-    ticket.leave();
+  const keys = new Map<string, Uint8Array>();
+  let age: Version | undefined;
+  for (let attempts = 1, start = FRESH; ; attempts++) {
+    const beganMs = clock.monotonicMs();
+    const attempt = new Attempt(parts, start);
+    const end = await attempt.run(body);
+    if (!(end instanceof KvError)) return end.result;
+    // The delay shrinks with each conflict. A growing one would let the last winner, which does
+    // not wait at all, starve the other clients.
+    const boundMs = Math.min(DELAY_MAX_MS, DELAY_ATTEMPTS * (clock.monotonicMs() - beganMs));
+    if (attempts > 1) await pause(clock, 1 + (boundMs / attempts) * random.nextFloat());
+    const leftMs = deadlineMs - clock.monotonicMs();
+    if (leftMs <= 0) throw timedOut(end, attempts);
+    for (const [name, { key }] of attempt.conditions) keys.set(name, key);
+    const ms = Math.floor(clock.wallMs());
+    age ??= { ms, logical: 0, writerHi: random.nextU32(), writerLo: random.nextU32() };
+    const holdMs = Math.ceil(TURN_MS + 2 * attempt.bodyMs);
+    const turn = attempt.hasWrites ? { age, holdMs } : undefined;
+    start = await startOf(parts, { keys: [...keys.values()], turn }, leftMs);
   }
+}
+
+async function startOf(
+  parts: TransactionParts,
+  query: Pick<SnapshotRequest, 'keys' | 'turn'>,
+  leftMs: number,
+): Promise<Start> {
+  const { keys, turn } = query;
+  if (keys.length === 0 || keys.length > TRANSACTION_KEYS_MAX) return FRESH;
+  const snapshot = await parts.snapshot(query, Math.ceil(leftMs)).catch((error: unknown) => {
+    // The keys of several attempts may not fit one snapshot, although those of each fit its commit.
+    const code = error instanceof KvError ? error.code : undefined;
+    if (code === 'KV_VALUE_TOO_LARGE' || code === 'KV_USAGE') return undefined;
+    throw error;
+  });
+  if (snapshot === undefined) return FRESH;
+  const states = keys.map(
+    (key, at) => [toHex(key), { key, state: snapshot.entries[at]! }] as const,
+  );
+  return { states: new Map(states), turn: turn?.age };
 }
 
 function timedOut(conflict: KvError, attempts: number): KvError {
   return new KvError(
-    conflict.code,
+    'KV_CONTENDED',
     `the transaction conflicted with other writes until it timed out; in attempt ${attempts}, ${conflict.message}`,
-    { condition: conflict.condition, cause: conflict },
+    { reason: 'contention', condition: conflict.condition, cause: conflict },
   );
 }
 
 class Attempt implements TransactionScope {
+  /** One for each finished read. Like the other maps, it is keyed by the hex of the key. */
+  readonly conditions = new Map<string, Condition>();
+  /** How long the function has taken. */
+  bodyMs = 0;
   readonly #parts: TransactionParts;
-  readonly #deadlineMs: number;
-  /** Keyed by the hex of the key. */
+  readonly #start: Start;
   readonly #reads = new Map<string, Promise<GetResult>>();
   readonly #writes = new Map<string, TransactionWrite>();
-  /** One for each finished read. */
-  readonly #conditions: Condition[] = [];
   #isOver = false;
 
-  constructor(parts: TransactionParts, deadlineMs: number) {
+  constructor(parts: TransactionParts, start: Start) {
     this.#parts = parts;
-    this.#deadlineMs = deadlineMs;
+    this.#start = start;
   }
 
-  keysRead(): Iterable<string> {
-    return this.#reads.keys();
+  get hasWrites(): boolean {
+    return this.#writes.size > 0;
   }
 
   /** Returns the result of `body`, or the conflict that calls for another attempt. */
   async run<T>(
     body: (scope: TransactionScope) => T | Promise<T>,
-  ): Promise<{ readonly result: T } | KvError> {
+  ): Promise<{ readonly result: T | undefined } | KvError> {
+    const beganMs = this.#parts.clock.monotonicMs();
     let result: T;
     try {
       result = await body(this);
     } catch (error) {
       // The reads happened at different times. Do not report an error about a state that never
-      // existed.
-      const conflict = await this.#commit([]);
-      if (conflict !== undefined) return conflict;
+      // existed, or that the id's own transaction has left.
+      const end = await this.#commit([], beganMs);
+      if (end !== undefined) return end;
       throw error;
     }
-    return (await this.#commit([...this.#writes.values()])) ?? { result };
+    return (await this.#commit([...this.#writes.values()], beganMs)) ?? { result };
   }
 
   async get(given: BytesLike, options?: never): Promise<GetResult> {
@@ -171,19 +217,18 @@ class Attempt implements TransactionScope {
   }
 
   async #read(key: Uint8Array, name: string): Promise<GetResult> {
-    const { ticket } = this.#parts;
-    // New transactions must not overtake the queue, or it would never drain.
-    if (ticket.isContended(name)) await ticket.wait([name], this.#deadlineMs);
+    const known = this.#start.states.get(name)?.state;
+    if (known !== undefined) {
+      this.conditions.set(name, conditionOf(key, known));
+      return resultOf(key, { ...known, value: known.value && copyBytes(known.value) });
+    }
     const result = await this.#parts.get(key).catch((error: unknown) => {
       const isRefused = error instanceof KvError && error.code === 'KV_LEVEL_NOT_HERE';
       if (!isRefused || this.#parts.isLevelGiven) throw error;
       const message = 'transaction() needs a namespace in serial mode';
       throw new KvError('KV_LEVEL_NOT_HERE', message, { cause: error });
     });
-    const version = result.found ? result.version : undefined;
-    this.#conditions.push(
-      version === undefined ? { kind: 'absent', key } : { kind: 'version', key, version },
-    );
+    this.conditions.set(name, conditionOf(key, result));
     return result;
   }
 
@@ -191,25 +236,48 @@ class Attempt implements TransactionScope {
   #admit(key: Uint8Array): string {
     if (this.#isOver)
       throw new TypeError('the transaction has ended: await all its work inside the function');
-    const refusal = partitionRefusal(this.#parts.tag, key);
+    const { tag } = this.#parts;
+    const refusal = tag && partitionRefusal(tag, key);
     if (refusal !== undefined) throw refusal;
     return toHex(key);
   }
 
-  /** Returns the conflict, if there is one. */
-  async #commit(writes: readonly TransactionWrite[]): Promise<KvError | undefined> {
+  /** Returns the conflict, or an empty result if another call has applied the id. */
+  async #commit(
+    writes: readonly TransactionWrite[],
+    beganMs: number,
+  ): Promise<KvError | { readonly result: undefined } | undefined> {
+    const { clock, hasId, commit } = this.#parts;
+    const { states, turn } = this.#start;
     this.#isOver = true;
-    // A single read is already linearizable.
-    if (writes.length === 0 && this.#conditions.length < 2) return undefined;
+    this.bodyMs = clock.monotonicMs() - beganMs;
+    const conditions = new Map(this.conditions);
+    // A single read is already linearizable, and so is one snapshot.
+    const isValid =
+      writes.length === 0 &&
+      (conditions.size < 2 || [...conditions.keys()].every((name) => states.has(name)));
+    if (isValid && !hasId && turn === undefined) return undefined;
+    // A commit ends the turn only in the partitions of its keys.
+    for (const [name, { key, state }] of turn === undefined ? [] : states)
+      if (conditions.size < TRANSACTION_KEYS_MAX) conditions.set(name, conditionOf(key, state));
     try {
-      await this.#parts.commit({ conditions: this.#conditions, writes });
-      return undefined;
+      const { repeated } = await commit({ conditions: [...conditions.values()], writes }, turn);
+      return hasId && repeated === true ? { result: undefined } : undefined;
     } catch (error) {
       const isConflict = error instanceof KvError && error.code === 'KV_CONDITION_FAILED';
-      if (isConflict && error.outcome === 'not_applied') return error;
+      if (isConflict && error.outcome === 'not_applied') return isValid ? undefined : error;
       throw error;
     }
   }
+}
+
+function conditionOf(
+  key: Uint8Array,
+  { found, version }: Pick<KeyState, 'found' | 'version'>,
+): Condition {
+  return found && version !== undefined
+    ? { kind: 'version', key, version }
+    : { kind: 'absent', key };
 }
 
 /** Combines two writes to a key, because a transaction writes each key once. */
@@ -238,14 +306,10 @@ function added(
 }
 
 function buffered(key: Uint8Array, value: Uint8Array | undefined): GetResult {
-  return getResult(key, {
-    kind: 'read',
-    found: value !== undefined,
-    value,
-    version: undefined,
-    expiresAtMs: undefined,
-    coordinator: '',
-    tookMs: 0,
-    trace: undefined,
-  });
+  const found = value !== undefined;
+  return resultOf(key, { found, value, version: undefined, expiresAtMs: undefined });
+}
+
+function resultOf(key: Uint8Array, state: KeyState): GetResult {
+  return getResult(key, { kind: 'read', ...state, coordinator: '', tookMs: 0, trace: undefined });
 }

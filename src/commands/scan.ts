@@ -17,6 +17,9 @@ import { countOf } from '../stdx/wording.js';
 
 type ScanFlags = Interfaces.InferredFlags<typeof Scan.flags>;
 
+const NO_SNAPSHOT =
+  'warning: this scan takes several pages, so it is no snapshot and may show part of a transaction';
+
 /** Lists or counts the keys of a namespace. */
 export default class Scan extends ClientCommand {
   static override readonly summary = 'list or count keys';
@@ -54,6 +57,9 @@ A scan that stops early prints a cursor from which to continue. --timeout applie
     keys: Flags.boolean({
       summary: 'print keys without fetching their values',
     }),
+    snapshot: Flags.boolean({
+      summary: 'fail unless all keys are from one instant; needs a hash tag',
+    }),
     count: Flags.boolean({ summary: 'print only the number of matching keys' }),
     limit: Flags.custom<number>({
       helpValue: 'N',
@@ -78,8 +84,12 @@ A scan that stops early prints a cursor from which to continue. --timeout applie
       await this.note('note: --from and --to are compared with whole keys, including their {tag}');
     try {
       await this.withClient(flags, async (client, signal) => {
-        for await (const page of client.scan({ signal, ...options }).pages())
+        let hasWarned = false;
+        for await (const page of client.scan({ signal, ...options }).pages()) {
+          if (page.isSnapshot === false && !hasWarned) await this.note(NO_SNAPSHOT);
+          hasWarned ||= page.isSnapshot === false;
           await printer.add(page);
+        }
       });
     } catch (thrown) {
       // A script that resumes until there is no cursor must not take this failure for the end.
@@ -161,6 +171,7 @@ function optionsOf(prefix: string | undefined, flags: ScanFlags): ScanOptions {
     newerThanMs: flags['newer-than'],
     olderThanMs: flags['older-than'],
     keysOnly: flags.keys || flags.count,
+    snapshot: flags.snapshot,
     limit: flags.limit,
     cursor: flags.cursor,
   };

@@ -14,14 +14,14 @@ import { encodeKey } from '../host/key-encoding.js';
 export default class Txn extends ClientCommand {
   static override readonly summary = 'check and write several keys atomically';
 
-  static override readonly description = `Applies all writes if all conditions hold, and otherwise none. The namespace must be in serial mode, and all keys must have the same {hash tag}. Conditions and writes can be repeated. For a key that contains =, use --key-encoding hex.
+  static override readonly description = `Applies all writes if all conditions hold, and otherwise none. The namespace must be in serial mode. Keys with the same {hash tag} are faster. Conditions and writes can be repeated. For a key that contains =, use --key-encoding hex.
 
 Exits with 4 if a condition does not hold, and shows the key's value and version. On a missing key, only --if-absent holds.
 
 Exits with 76 if the outcome is unknown. Repeat the command with the --id that the error shows, so that it applies only once. An id also remembers a failed condition, so use a new id for a new try.`;
 
   static override readonly examples = [
-    "<%= config.bin %> <%= command.id %> -n accounts --if '{bob}:balance>=100' --add '{bob}:balance=-100' --add '{bob}:savings=100'",
+    "<%= config.bin %> <%= command.id %> -n accounts --if '{bob}:balance>=100' --add '{bob}:balance=-100' --add '{eve}:balance=100'",
     "<%= config.bin %> <%= command.id %> -n accounts --id open-eve --if-absent eve --put eve=active --put '{eve}:balance=0'",
   ];
 

@@ -44,7 +44,7 @@ export const LIMITS = {
    */
   frameFields: 16_384,
   /**
-   * Fields of a request on the client port, nested ones included. The largest transaction has 1,800.
+   * Fields of a request on the client port, nested ones included. A transaction of 500 keys fits.
    * The second limit is for methods that only operators or admins may call, such as a restore's batch.
    */
   requestFields: 4_096,

@@ -220,6 +220,7 @@ export function isWrite(request: ClientRequest): request is WriteRequest {
 
 /** The most conditions, writes or keys of a snapshot until the upgrade to metadata format 12 is finished. */
 const EARLY_KEYS_MAX = 128;
+const MS_PER_KEY = 4;
 
 /** Whether a request has keys in several partitions. */
 export function isWide(request: ClientRequest): boolean {
@@ -243,6 +244,16 @@ export function needsTransactions(request: ClientRequest): boolean {
   const { conditions, writes, idKey } = request;
   const count = Math.max(conditions.length, writes.length);
   return idKey !== undefined || count > EARLY_KEYS_MAX || isWide(request);
+}
+
+/** Returns what a default timeout grows by, because each partition of a request takes its own steps. */
+export function transactionMs(request: ClientRequest): number {
+  if (request.kind !== 'transact' && request.kind !== 'snapshot') return 0;
+  const count =
+    request.kind === 'snapshot'
+      ? request.keys.length
+      : request.conditions.length + request.writes.length;
+  return count > EARLY_KEYS_MAX && isWide(request) ? MS_PER_KEY * (count - EARLY_KEYS_MAX) : 0;
 }
 
 /** Counts the bytes of a request's keys, values and context. */

@@ -115,6 +115,8 @@ export function transactionRefusal(
     return badUsage(
       `a transaction can have at most ${TRANSACTION_KEYS_MAX} conditions and ${TRANSACTION_KEYS_MAX} writes; this one has ${conditions.length} and ${writes.length}`,
     );
+  const badId = idRefusal(id);
+  if (badId !== undefined) return badId;
   for (const part of parts) {
     const refusal =
       keyRefusal(part.key) ??
@@ -127,7 +129,7 @@ export function transactionRefusal(
       'KV_VALUE_TOO_LARGE',
       `a transaction can have at most ${formatSize(BYTES_MAX)} of keys and values; this one has ${bytes} bytes`,
     );
-  return duplicateRefusal(writes) ?? idRefusal(id);
+  return duplicateRefusal(writes);
 }
 
 /** Returns the error for a key that lacks the hash tag to which a transaction is limited. */

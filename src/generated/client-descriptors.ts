@@ -1276,6 +1276,10 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"start_cursor","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"startCursor"},
             {"name":"progress","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"progress"},
             {"name":"cluster_id","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"clusterId"},
+            {"name":"is_snapshot","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":0,"jsonName":"isSnapshot","proto3Optional":true},
+          ],
+          oneofDecl: [
+            {"name":"_is_snapshot"},
           ],
         },
         {

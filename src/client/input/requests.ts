@@ -1,6 +1,6 @@
 import { canonicalLevel } from '../../core/consistency-level.js';
 import { badUsage, KvError } from '../../core/errors.js';
-import type { ClientRequest, TransactRequest } from '../../core/operations.js';
+import type { ClientRequest, SnapshotRequest, TransactRequest } from '../../core/operations.js';
 import { keyRefusal, valueRefusal } from '../../core/size-refusals.js';
 import {
   firstKeyOf,
@@ -9,8 +9,9 @@ import {
   type TransactionWrite,
 } from '../../core/transaction.js';
 import { expiresAtRefusal, ttlRefusal, type Lifetime } from '../../core/version/time-to-live.js';
+import type { Version } from '../../core/version/version.js';
 import type { Clock } from '../../env/clock.js';
-import { fromHex } from '../../stdx/bytes.js';
+import { fromHex, utf8Encode } from '../../stdx/bytes.js';
 import type { PutOptions, TransactOptions, WithContextText } from '../options.js';
 import { bytesOf } from './arguments.js';
 import type { Defaults, DeleteRequest, PutRequest } from './key-requests.js';
@@ -61,6 +62,35 @@ export function transactRequest(
         ? write
         : { ...write, ttlMs: write.ttlMs ?? ttlMs },
     ),
+  };
+}
+
+/** Makes a request the commit of `transaction()`. Its attempts may use other keys, so none can keep the id. */
+export function commitRequest(
+  request: TransactRequest,
+  { tag, turn }: { readonly tag: Uint8Array | undefined; readonly turn: Version | undefined },
+): TransactRequest {
+  const idKey = request.id === undefined ? undefined : (tag ?? utf8Encode(request.id));
+  const { conditions, writes } = request;
+  return { ...request, key: firstKeyOf({ conditions, writes, idKey }), idKey, turn };
+}
+
+export function snapshotRequest(
+  { keys, turn }: Pick<SnapshotRequest, 'keys' | 'turn'>,
+  options: TransactOptions,
+  defaults: Defaults,
+): SnapshotRequest {
+  const namespace = options.namespace ?? defaults.namespace ?? 'default';
+  const level = canonicalLevel(options.level ?? defaults.level ?? '');
+  return {
+    kind: 'snapshot',
+    namespace,
+    key: keys[0]!,
+    keys,
+    keysOnly: false,
+    turn,
+    level,
+    trace: false,
   };
 }
 

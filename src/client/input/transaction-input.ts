@@ -50,7 +50,7 @@ export type WriteInput = { readonly key: BytesLike } & (
   | { readonly kind: 'add'; readonly amount: number | bigint; readonly ttlMs?: number | undefined }
 );
 
-/** Conditions and writes on keys that share a hash tag. */
+/** Conditions and writes on any keys of one namespace. */
 export interface TransactionInput {
   readonly conditions?: readonly ConditionInput[] | undefined;
   readonly writes?: readonly WriteInput[] | undefined;

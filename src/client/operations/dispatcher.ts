@@ -1,6 +1,11 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { errorForCaller, type ClientRequest, type ClientResult } from '../../core/operations.js';
+import {
+  transactionMs,
+  errorForCaller,
+  type ClientRequest,
+  type ClientResult,
+} from '../../core/operations.js';
 import { RetryBudget } from '../../core/retry/retry-budget.js';
 import type { Patience } from '../../core/retry/retry-schedule.js';
 import { VersionIssuer } from '../../core/version/version-issuer.js';
@@ -136,7 +141,7 @@ export class Dispatcher {
       const refusal = requestRefusal(request, this.#options.clock);
       if (refusal !== undefined) throw refusal;
       const { clock } = this.#options;
-      let timeoutMs = options.timeoutMs ?? this.timeoutMs;
+      let timeoutMs = options.timeoutMs ?? this.timeoutMs + transactionMs(request);
       const start = this.#operations++;
       const needsRing = this.ring.prepareFor(request.level);
       if (!this.pin.isSettled) timeoutMs = await this.pin.choose(timeoutMs, options);

@@ -2,6 +2,7 @@ import type { Fallback } from '../../core/direct.js';
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import {
+  transactionMs,
   isWrite,
   payloadBytes,
   resultValueBytes,
@@ -336,7 +337,10 @@ class Operation implements Sendable, AttemptOwner, DirectOwner {
     const { clock, rack, stalls, window } = this.#context;
     const leftMs = this.#retry.deadlineMs - sentMs;
     // Do not let one unresponsive node use the whole timeout when another could still reply.
-    const maxMs = connection.endsSilence === true ? leftMs : Math.min(leftMs, LIMITS.requestMs);
+    const maxMs =
+      connection.endsSilence === true
+        ? leftMs
+        : Math.min(leftMs, LIMITS.requestMs + transactionMs(request));
     const round = this.#round;
     const fallback = connection.servesDirect?.() === true ? this.#fallback : undefined;
     if (fallback !== undefined && fallback.lostMs > 0) this.#fallback = { ...fallback, lostMs: 0 };

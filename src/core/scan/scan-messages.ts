@@ -53,6 +53,8 @@ export interface ScanResult {
   readonly startCursor: string;
   /** The share of the ring that is done, from 0 to 1. */
   readonly progress: number;
+  /** Only for a hash tag in a serial namespace: whether this page is the whole scan, and so a snapshot. */
+  readonly isSnapshot?: boolean | undefined;
   readonly clusterId: string;
 }
 

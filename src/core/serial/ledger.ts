@@ -2,8 +2,7 @@ import { equalBytes, utf8Decode, utf8Encode } from '../../stdx/bytes.js';
 import { FieldReader, FieldWriter, MalformedFields } from '../fields.js';
 import type { NodeId } from '../metadata/cluster-metadata.js';
 import { compareVersions, type Version } from '../version/version.js';
-import { readReceipt, writeReceipt } from './proposal-fields.js';
-import type { Receipt } from './serial-messages.js';
+import { readReceipt, writeReceipt, type Receipt } from './receipt.js';
 
 /** The unfinished transactions of one partition. Every proposal carries all of it, encoded. */
 export interface Ledger {

@@ -1,5 +1,6 @@
 import type { FieldReader, FieldWriter } from '../fields.js';
-import type { KeyValue, Proposal, Receipt } from './serial-messages.js';
+import { readReceipt, writeReceipt, type Receipt } from './receipt.js';
+import type { KeyValue, Proposal } from './serial-messages.js';
 
 /** The flags of a proposal. */
 const HAS_AFTER = 1;
@@ -13,22 +14,6 @@ export function writeEntries(fields: FieldWriter, entries: readonly KeyValue[]):
 
 export function readEntries(fields: FieldReader): KeyValue[] {
   return fields.list(() => ({ key: fields.bytes(), value: fields.bytes() }));
-}
-
-/** Writes a receipt without its id. */
-export function writeReceipt(fields: FieldWriter, receipt: Receipt): FieldWriter {
-  const { version, hash, untilMs, result } = receipt;
-  return fields.version(version).u32(hash.hi).u32(hash.lo).u48(untilMs).bytes(result);
-}
-
-export function readReceipt(fields: FieldReader, id: Uint8Array): Receipt {
-  return {
-    id,
-    version: fields.version(),
-    hash: { hi: fields.u32(), lo: fields.u32() },
-    untilMs: fields.u48(),
-    result: fields.bytes(),
-  };
 }
 
 export function writeReceipts(fields: FieldWriter, receipts: readonly Receipt[]): FieldWriter {

@@ -3,22 +3,10 @@ import type { ClientRequest, ClientResult } from '../operations.js';
 import type { SlotRun } from '../repair/slot-map.js';
 import type { PageRequestBody, PageReply } from '../scan/scan-messages.js';
 import type { Stamp, Version } from '../version/version.js';
-import type { Hash64 } from '../../stdx/hash64.js';
+import type { Receipt } from './receipt.js';
 import { stepBytes, stepResultBytes, type Step, type StepResult } from './steps.js';
 
-/** The result of a request, stored under its id so that a retry gets the same one. */
-export interface Receipt {
-  readonly id: Uint8Array;
-  readonly version: Version;
-  /** Hash of the request's conditions and writes. */
-  readonly hash: Hash64;
-  /** When the id expires, in Unix ms. */
-  readonly untilMs: number;
-  /**
-   * The encoded result: the counters after the request's additions, or the reason for its refusal.
-   */
-  readonly result: Uint8Array;
-}
+export type { Receipt };
 
 /** A key and its encoded value. */
 export interface KeyValue {

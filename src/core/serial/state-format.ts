@@ -5,14 +5,8 @@ import { FieldWriter, readFields, type FieldReader } from '../fields.js';
 import type { SlotRun } from '../repair/slot-map.js';
 import { SLOT_COUNT, SLOT_SIZE } from '../ring/token.js';
 import type { Version } from '../version/version.js';
-import {
-  readProposal,
-  readReceipt,
-  readReceipts,
-  writeProposal,
-  writeReceipt,
-  writeReceipts,
-} from './proposal-fields.js';
+import { readProposal, readReceipts, writeProposal, writeReceipts } from './proposal-fields.js';
+import { readReceipt, writeReceipt } from './receipt.js';
 import type { KeyValue, OpenProposal, Proposal, Receipt, Vote } from './serial-messages.js';
 
 /** First byte of every key that holds Paxos state: `p`. */

@@ -3,7 +3,7 @@ import { snapshotBytes, type PartitionSnapshot } from '../snapshot.js';
 import { transactionBytes, type Transaction } from '../transaction.js';
 import type { Version } from '../version/version.js';
 import type { Attempt, Holder, IntentName, Outcome, Report } from './ledger.js';
-import type { Receipt } from './serial-messages.js';
+import type { Receipt } from './receipt.js';
 
 /** The identity that makes the retries of a write safe. */
 export interface Call {

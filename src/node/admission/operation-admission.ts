@@ -3,6 +3,8 @@ import type { KeyHeat } from '../../core/hot/key-heat.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import { isWrite, type ClientRequest } from '../../core/operations.js';
+import { partitionOf } from '../../core/ring/token.js';
+import { byteText } from '../../stdx/byte-text.js';
 import { formatSize } from '../../stdx/size.js';
 import type { ByteBudget } from './byte-budget.js';
 import type { RateLimiter } from './rate-limiter.js';
@@ -68,8 +70,23 @@ export class OperationAdmission {
     namespace: Namespace,
   ): KvError | undefined {
     if (isForwarded) return undefined;
-    const writes = request.kind === 'transact' ? request.writes.length > 0 : isWrite(request);
-    return this.#limiter.admit(namespace, writes ? request.key : undefined, startMs);
+    if (request.kind !== 'transact')
+      return this.#limiter.admit(namespace, isWrite(request) ? request.key : undefined, startMs);
+    const { writes } = request;
+    if (namespace.keyLimit === undefined || writes.length < 2)
+      return this.#limiter.admit(namespace, writes[0]?.key, startMs);
+    // It counts once for the namespace, and once for each partition that it writes, or not at all.
+    const keys = [...new Map(writes.map(({ key }) => [byteText(partitionOf(key)), key])).values()];
+    const limitsOf = (at: number): Namespace =>
+      at === 0 ? namespace : { ...namespace, limit: undefined };
+    for (const [at, key] of keys.entries()) {
+      const refusal = this.#limiter.admit(limitsOf(at), key, startMs);
+      if (refusal === undefined) continue;
+      for (const [before, taken] of keys.slice(0, at).entries())
+        this.#limiter.refund(limitsOf(before), taken, startMs);
+      return refusal;
+    }
+    return undefined;
   }
 }
 

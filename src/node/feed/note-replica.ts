@@ -180,7 +180,8 @@ export class NoteReplica implements NoteRules {
       if (address.namespace !== namespace) continue;
       const note = (key: Uint8Array, ms: number): number =>
         notes.push({ token: address.token, key, ms, checksum: 0, isDeletion: true });
-      for (const { key } of open?.proposal.records ?? []) note(key, open!.proposal.version.ms);
+      if (open !== undefined)
+        for (const { key } of open.proposal.records) note(key, open.proposal.version.ms);
       for (const one of [ledger, open?.proposal.ledger])
         for (const { key, version } of pendingWrites(one)) note(key, version.ms);
     }

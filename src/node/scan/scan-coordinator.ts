@@ -56,6 +56,8 @@ interface AdmittedScan extends Pick<ScanRequest, 'level' | 'keysOnly'> {
   /** What is left to scan. */
   readonly range: DataRange;
   readonly limit: number;
+  /** For the first page of a hash tag in a serial namespace: the entries that it may grow to. Else 0. */
+  readonly wholeLimit: number;
   readonly isFirst: boolean;
   /** The scan has gone on for so long that it is background work. */
   readonly isLong: boolean;
@@ -65,6 +67,8 @@ interface FilledPage {
   readonly entries: readonly ScannedKey[];
   readonly until: Uint8Array;
 }
+
+type Times = Readonly<Record<'nowMs' | 'formerMs' | 'leadMs', number>>;
 
 const START = { key: new Uint8Array(0), spanSlots: SCAN_LIMITS.spanSlots };
 
@@ -164,6 +168,8 @@ export class ScanCoordinator {
     const { gte, lt } = rangeOf(namespace.id, filter);
     const range = { gte: higher(gte, encodeDataKey({ namespace: namespace.id, ...cursor })), lt };
     const limit = Math.min(pageSize || Infinity, SCAN_LIMITS.pageEntries);
+    const isFirst = cursor === first && fromToken === undefined;
+    const mayGrow = isFirst && isSerialTag({ namespace, filter });
     return {
       clusterId,
       namespace,
@@ -174,7 +180,8 @@ export class ScanCoordinator {
       cursor,
       range,
       limit,
-      isFirst: cursor === first && fromToken === undefined,
+      wholeLimit: mayGrow ? Math.min(pageSize || Infinity, SCAN_LIMITS.partitionRecords) : 0,
+      isFirst,
       // A scan that starts at a token continues one of unknown age.
       isLong:
         fromToken !== undefined ||
@@ -201,14 +208,32 @@ export class ScanCoordinator {
       });
       const gathered = await gather.run();
       const { expiry, hlc } = this.#parts.context;
-      const filled = fill(scan, gathered, {
-        nowMs: scan.listsExpired ? 0 : this.#expiryTimeOf(gathered, gather.isAlone()),
+      const timesOf = (page: Page): Times => ({
+        nowMs: scan.listsExpired ? 0 : this.#expiryTimeOf(page, gather.isAlone()),
         // In serial mode, a reported expiry has a tombstone.
         formerMs: scan.namespace.mode === 'serial' ? 0 : expiry.formerMs(),
         leadMs: hlc.leadMs(),
       });
+      const filled = fill(scan, gathered, timesOf(gathered));
       if (scan.isLong) this.#rest(gathered.restMs);
-      return filled;
+      if (!isBelow(filled.until, range.lt) || filled.entries.length >= scan.wholeLimit)
+        return filled;
+      // The keys of a tag are a snapshot only within one page, so read them again at one instant.
+      const snapshot = await this.#parts.serial.coordinator.readSnapshot({
+        namespace: namespace.id,
+        key: scan.filter.tag,
+        range: { prefix: scan.filter.prefix, wantsValues: !scan.keysOnly, ...range },
+        deadlineMs,
+      });
+      const page = { ...gathered, ...snapshot };
+      const whole = fill(
+        { ...scan, limit: scan.wholeLimit, pageBytes: Infinity },
+        page,
+        timesOf(page),
+      );
+      const isLimited =
+        whole.entries.length === scan.wholeLimit && scan.wholeLimit < SCAN_LIMITS.partitionRecords;
+      return isLimited || !isBelow(whole.until, range.lt) ? whole : filled;
     }, overloaded);
   }
 
@@ -271,9 +296,16 @@ function pageBodyOf({
 
 /** Takes the live keys that pass the age filter, until the page is full. */
 function fill(
-  { namespace, filter, cursor, keysOnly, limit }: AdmittedScan,
+  {
+    namespace,
+    filter,
+    cursor,
+    keysOnly,
+    limit,
+    pageBytes = SCAN_LIMITS.pageBytes,
+  }: AdmittedScan & { readonly pageBytes?: number },
   { copies, until }: Page,
-  { nowMs, formerMs, leadMs }: Readonly<Record<'nowMs' | 'formerMs' | 'leadMs', number>>,
+  { nowMs, formerMs, leadMs }: Times,
 ): FilledPage {
   const entries: ScannedKey[] = [];
   const viewing = { keysOnly, nowMs, formerMs };
@@ -291,8 +323,7 @@ function fill(
     const size =
       entry.key.length + (keysOnly ? (entry.context?.length ?? 0) : copy.record.encodedBytes);
     // A replica's last record may exceed its budget. Allowing for that avoids reading it twice.
-    const isFull =
-      bytes >= SCAN_LIMITS.pageBytes || (bytes > 0 && bytes + size > 2 * SCAN_LIMITS.pageBytes);
+    const isFull = bytes >= pageBytes || (bytes > 0 && bytes + size > 2 * pageBytes);
     if (entries.length === limit || isFull)
       return namespace.mode === 'serial'
         ? beforeToken(entries, copy.dataKey)
@@ -311,11 +342,14 @@ function beforeToken(entries: readonly ScannedKey[], next: Uint8Array): FilledPa
   return { entries: entries.slice(0, count), until: dataBound(namespace, token) };
 }
 
-function resultOf(
-  { clusterId, cursor, range, filter }: AdmittedScan,
-  { entries, until }: FilledPage,
-): ScanResult {
-  const page = { entries, clusterId, startCursor: encodeCursor(cursor) };
+function isSerialTag({ namespace, filter }: Pick<AdmittedScan, 'namespace' | 'filter'>): boolean {
+  return namespace.mode === 'serial' && filter.tag.length > 0;
+}
+
+function resultOf(scan: AdmittedScan, { entries, until }: FilledPage): ScanResult {
+  const { clusterId, cursor, range, filter, isFirst } = scan;
+  const tagged = isSerialTag(scan) ? { isSnapshot: isFirst && !isBelow(until, range.lt) } : {};
+  const page = { entries, clusterId, startCursor: encodeCursor(cursor), ...tagged };
   if (!isBelow(until, range.lt)) return { cursor: '', progress: 1, ...page };
   const { token, key } = decodeDataKey(until);
   // Asking for much more than fits would make the owners of later ranges read in vain.

@@ -171,7 +171,7 @@ export function hedgeForward<T>(
 
 /** Sends a step to an owner of its partition. Calls `done` exactly once, by the deadline. */
 export function forwardStep(
-  { context: { router, metadata, clock }, counters }: ProposerParts,
+  { context: { router, metadata, clock, hlc }, counters }: ProposerParts,
   task: {
     readonly nodeId: NodeId;
     readonly address: PartitionAddress;
@@ -186,6 +186,7 @@ export function forwardStep(
   const request = { kind: 'serial', epoch, namespace, key, body: { kind: 'step', step } } as const;
   counters.forwarded.inc();
   router.send(nodeId, { request, remainingMs: deadlineMs - clock.monotonicMs() }, (reply) => {
+    if (reply.kind === 'serial') hlc.observe(reply.stamp);
     if (reply.kind === 'serial' && reply.body.kind === 'stepped') done(reply.body.result);
     else if (reply.kind === 'failed' && reply.code === 'KV_CONTENDED')
       done(new KvError(reply.code, reply.message, { reason: 'contention' }));

@@ -2,7 +2,6 @@ import {
   compareAttempts,
   decodeLedger,
   isSameIntent,
-  type Attempt,
   type Intent,
 } from '../../core/serial/ledger.js';
 import { byteText } from '../../stdx/byte-text.js';
@@ -71,7 +70,7 @@ export class Parking<T extends Parkable> {
       const earlier = other.submission.command;
       const rival = stepOf(earlier);
       const isAhead =
-        rival?.kind === 'intend' && rival.mayWound && step.mayWound
+        rival?.kind === 'intend'
           ? compareAttempts(rival, step) < 0
           : other.sinceMs <= waiting.sinceMs;
       // A call must not wait for those that wait for its own reservation.
@@ -108,11 +107,12 @@ export class Parking<T extends Parkable> {
 
 /** Orders the intents of a batch by age, so that a younger one does not take a key only to lose it. */
 export function oldestFirst<T extends Parkable>(batch: readonly T[]): readonly T[] {
-  const attemptOf = ({ submission }: T): Attempt | undefined => {
-    const step = stepOf(submission.command);
-    return step?.kind === 'intend' && step.mayWound ? step : undefined;
-  };
-  const intents = batch.filter(attemptOf);
-  intents.sort((a, b) => compareAttempts(attemptOf(b)!, attemptOf(a)!));
-  return batch.map((one) => (attemptOf(one) === undefined ? one : intents.pop()!));
+  const intents = batch.flatMap((one, at) => {
+    const step = stepOf(one.submission.command);
+    return step?.kind === 'intend' ? [{ one, at, step }] : [];
+  });
+  const sorted = intents.toSorted((a, b) => compareAttempts(a.step, b.step));
+  const ordered = [...batch];
+  for (const [place, { at }] of intents.entries()) ordered[at] = sorted[place]!.one;
+  return ordered;
 }

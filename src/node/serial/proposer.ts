@@ -367,9 +367,7 @@ export class Proposer {
       const isRetry = waiting.mayApply && command.kind === 'write';
       const effect =
         command.kind === 'step'
-          ? new StepDraft(draft).run(
-              command.step,
-              versions[at]!,
+          ? new StepDraft(draft).run(command.step, versions[at]!, () =>
               this.#parking?.ahead(waiting, blocked),
             )
           : draft.run(isRetry ? { ...command, isRetry } : command, versions[at]!);

@@ -79,8 +79,8 @@ export class Resolver {
     });
   }
 
-  /** Resolves the intents of the outcomes from before `ms`, and removes those. @throws KvError */
-  async endOutcomes(place: Place, ms: number): Promise<void> {
+  /** Resolves the intents of the outcomes from before `ms`, and removes those. Returns whether all went. */
+  async endOutcomes(place: Place, ms: number): Promise<boolean> {
     const due = (await this.#ledgerOf(place)).outcomes.filter(({ version }) => version.ms <= ms);
     await eachAtOnce(due, SERIAL_LIMITS.settlesAtOnce, async (outcome) => {
       const { attempt, version: above } = outcome;
@@ -91,6 +91,8 @@ export class Resolver {
       // A partition without a quorum must not hold up the other outcomes.
       await this.release(place, resolutions, attempt);
     });
+    if (due.length === 0) return true;
+    return (await this.#ledgerOf(place)).outcomes.every(({ version }) => version.ms > ms);
   }
 
   /**

@@ -248,7 +248,7 @@ export class SerialCoordinator {
         return this.#readPart(voters.namespace, { ...operation, request: part, trace: undefined });
       };
       const parts = { context, step: this.step, transactions: this.#transactions, read };
-      const snapshot = await new WideSnapshot(parts, task, request).run();
+      const snapshot = await new WideSnapshot(parts, task, request).run().catch(failAsRead);
       return { effect: { kind: 'snapshot', snapshot }, round: { voters, acks: () => [] } };
     }
     const write = this.#commandOf(request);
@@ -258,14 +258,13 @@ export class SerialCoordinator {
     return { effect, round: { voters, acks: () => acks } };
   }
 
-  #readPart(namespace: Namespace, operation: SerialOperation): Promise<PartitionSnapshot> {
-    return new Promise((resolve, reject) => {
-      this.execute(namespace, operation, (result) => {
-        if (result instanceof KvError) return reject(result);
-        assert(result.kind === 'read' && result.snapshot !== undefined, 'it has read a snapshot');
-        resolve(result.snapshot);
-      });
+  async #readPart(namespace: Namespace, operation: SerialOperation): Promise<PartitionSnapshot> {
+    const result = await new Promise<ClientResult | KvError>((done) => {
+      this.execute(namespace, operation, done);
     });
+    if (result instanceof KvError) throw result;
+    assert(result.kind === 'read' && result.snapshot !== undefined, 'it has read a snapshot');
+    return result.snapshot;
   }
 
   /** Lets the commands that wait for an intent go on as soon as this node's replica sees it end. */
@@ -280,8 +279,10 @@ export class SerialCoordinator {
 
   /** Ends a partition's outcomes up to `dueMs` and its intents, and settles it. @throws KvError */
   async finish(namespace: number, partition: Uint8Array, dueMs: number): Promise<void> {
-    await this.#resolver.endOutcomes({ namespace, partition }, dueMs);
+    const areGone = await this.#resolver.endOutcomes({ namespace, partition }, dueMs);
     await this.endIntents(namespace, partition);
+    // A settle would only log a stuck ledger again.
+    if (!areGone) throw new KvError('KV_UNAVAILABLE', 'an intent could not be resolved');
     await this.settle(namespace, partition);
   }
 
@@ -500,6 +501,13 @@ function userIdOf(request: ClientRequest): string | undefined {
 
 function transactionOf(request: WriteRequest): Transaction {
   return request.kind === 'transact' ? request : { conditions: [], writes: [request] };
+}
+
+/** The steps of a snapshot are decisions, but its caller has written nothing. */
+function failAsRead(error: unknown): never {
+  const { code, message, brief, replicas, hints } = expected(error);
+  if (code !== 'KV_WRITE_TIMEOUT') throw error;
+  throw new KvError('KV_READ_TIMEOUT', message, { brief, replicas, hints });
 }
 
 function stopped(): KvError {

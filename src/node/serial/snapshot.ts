@@ -25,8 +25,10 @@ interface Replies {
   readonly quorumState: QuorumState;
 }
 
-/** Room for a whole page, and for what was written since the scan first read it. */
-const BUDGET = { records: 2 * SCAN_LIMITS.partitionRecords, bytes: 2 * SCAN_LIMITS.pageBytes };
+/** Room for as much as one transaction writes, and for as many deleted keys. */
+const BUDGET = { records: 2 * SCAN_LIMITS.partitionRecords, bytes: 4.5 * SCAN_LIMITS.pageBytes };
+/** A last record that is larger could make the reply too large. */
+const LAST_BYTES = SCAN_LIMITS.pageBytes;
 
 /**
  * Reads a replica's records in a range. The caller holds the lane's turn, so the read skips the hash
@@ -52,7 +54,10 @@ export async function readRange(
   const task = { namespace, body, budget: BUDGET, deadlineMs: Infinity };
   const { copies, until, failure } = await new PageRead({ store, heal }, task).run();
   if (failure !== undefined) throw failure;
-  return { copies, until };
+  const last = copies.at(-1);
+  const bytes = copies.reduce((sum, copy) => sum + copy.bytes.length, 0);
+  if (last === undefined || bytes <= BUDGET.bytes + LAST_BYTES) return { copies, until };
+  return { copies: copies.slice(0, -1), until: last.dataKey };
 }
 
 /** Merges a quorum's records with its newest decision. @throws KvError KV_CORRUPT */

@@ -29,8 +29,8 @@ export class StepDraft {
     this.#draft = draft;
   }
 
-  /** @param ahead the blocker of an earlier command that a new intent must not overtake */
-  run(step: Step, version: Version, ahead?: Intent): Effect {
+  /** @param ahead returns the blocker of an earlier command that a new intent must not overtake */
+  run(step: Step, version: Version, ahead: () => Intent | undefined): Effect {
     const { ledger } = this.#draft;
     switch (step.kind) {
       case 'intend':
@@ -49,7 +49,7 @@ export class StepDraft {
     }
   }
 
-  intend(step: StepOf<'intend'>, version: Version, ahead: Intent | undefined): Effect {
+  intend(step: StepOf<'intend'>, version: Version, ahead: () => Intent | undefined): Effect {
     const draft = this.#draft;
     const { ledger } = draft;
     const { attempt, age, holdMs, coordinator, decider, part } = step;
@@ -67,7 +67,9 @@ export class StepDraft {
     const keys = reads.concat(part.writes.map(({ key }) => key));
     const id = part.call?.id;
     const by =
-      ledger.holderOf(keys, part.turn) ?? ledger.blockerOf({ reads: [], writes: [], id }) ?? ahead;
+      ledger.holderOf(keys, part.turn) ??
+      ledger.blockerOf({ reads: [], writes: [], id }) ??
+      ahead();
     if (by !== undefined) return { kind: 'blocked', by };
     const refusal =
       (part.call && draft.refuseTooOld(part.call.call)) ??

@@ -4,7 +4,7 @@ import { tokenOf } from '../../core/ring/token.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
 import type { Step, StepResult } from '../../core/serial/steps.js';
 import { assert } from '../../stdx/assert.js';
-import type { Submission } from './batch.js';
+import type { CompletedCommand, Submission } from './batch.js';
 import { forwardStep, hedgeForward, ownerOf } from './forwarding.js';
 import type { StepTask } from './resolver.js';
 import type { ProposerParts } from './round.js';
@@ -57,9 +57,10 @@ export class StepRouter {
     const first = (end: Done): void =>
       forwardStep(parts, { nodeId, address, step, deadlineMs }, (result) => {
         const hasFailed = result instanceof KvError && result.code !== 'KV_CONTENDED';
-        if (!hasFailed || parts.context.clock.monotonicMs() >= deadlineMs) return end(result);
-        parts.contended.delete(address);
-        again(end);
+        if (hasFailed && parts.context.clock.monotonicMs() < deadlineMs) {
+          parts.contended.delete(address);
+          again(end);
+        } else end(result);
       });
     if (owner.isNeeded) first(done);
     else hedgeForward(parts, { nodeId, address, first, again }, done);
@@ -90,14 +91,14 @@ export class StepRouter {
       deadlineMs,
       trace,
       reroute,
-      done: (completed) => {
-        if (completed instanceof KvError) return done(completed);
-        const { effect, round } = completed;
-        if (effect.kind === 'refused') return done(effect.error);
-        assert(effect.kind === 'stepped', 'a step has the effect of a step');
-        const { result } = effect;
-        done(result.kind === 'ended' ? { ...result, acks: round.acks() } : result);
-      },
+      done: (completed) => done(completed instanceof KvError ? completed : resultOf(completed)),
     });
   }
+}
+
+function resultOf({ effect, round }: CompletedCommand): StepResult | KvError {
+  if (effect.kind === 'refused') return effect.error;
+  assert(effect.kind === 'stepped', 'a step has the effect of a step');
+  const { result } = effect;
+  return result.kind === 'ended' ? { ...result, acks: round.acks() } : result;
 }

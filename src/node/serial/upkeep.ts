@@ -12,6 +12,7 @@ import {
 } from '../../core/serial/state-format.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import type { ContextParts } from '../services.js';
+import type { Lane } from './lanes.js';
 import { RECEIPT_KEYS, ReceiptSweep, type ReceiptSweepParts } from './receipt-sweep.js';
 import type { SerialCoordinator } from './serial-coordinator.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
@@ -38,6 +39,11 @@ interface Sweep {
 export class Upkeep {
   readonly #parts: UpkeepParts;
   readonly #headPace: UpkeepPacer;
+  /** The time of each ledger's newest entry, when upkeep last found only new ones in it. */
+  readonly #ledgersSeen = new WeakMap<
+    Lane,
+    { readonly newestMs: number; readonly sinceMs: number }
+  >();
   #isStarted = false;
   #headsSweptMs = 0;
 
@@ -84,15 +90,21 @@ export class Upkeep {
     });
   }
 
-  /** Goes by the age of the entries, because a busy lane is never idle. */
+  /** Goes by how long a lane has had its oldest entry, because a busy lane is never idle. */
   async #finishTransactions(): Promise<void> {
-    const { lanes, hlc, coordinator, log } = this.#parts;
-    const dueMs = hlc.read().ms - SERIAL_LIMITS.openMs;
+    const { lanes, clock, coordinator, log } = this.#parts;
+    const nowMs = clock.monotonicMs();
     await eachAtOnce([...lanes.pending], SERIAL_LIMITS.settlesAtOnce, async (lane) => {
       const { intents, outcomes } = decodeLedger(lane.ledger);
-      if (![...intents, ...outcomes].some(({ version }) => version.ms <= dueMs)) return;
+      const times = [...intents, ...outcomes].map(({ version }) => version.ms);
+      const seen = this.#ledgersSeen.get(lane);
+      if (seen === undefined || times.every((ms) => ms > seen.newestMs)) {
+        this.#ledgersSeen.set(lane, { newestMs: Math.max(0, ...times), sinceMs: nowMs });
+        return;
+      }
+      if (nowMs - seen.sinceMs < SERIAL_LIMITS.openMs) return;
       const { namespace, partition } = lane.address;
-      await coordinator.finish(namespace, partition, dueMs).catch((error: unknown) => {
+      await coordinator.finish(namespace, partition, seen.newestMs).catch((error: unknown) => {
         log.debug('could not finish a transaction; will retry', { error: expected(error) });
       });
     });

@@ -11,7 +11,13 @@ import { eachAtOnce } from '../../stdx/at-once.js';
 import type { RunStep } from './resolver.js';
 import type { ProposerParts } from './round.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
-import { Shares, type Share, type WideTask, type WideTransactions } from './wide-transaction.js';
+import {
+  Shares,
+  stepDeadlineMs,
+  type Share,
+  type WideTask,
+  type WideTransactions,
+} from './wide-transaction.js';
 
 export interface WideSnapshotParts extends Pick<ProposerParts, 'context'> {
   readonly step: RunStep;
@@ -68,7 +74,7 @@ export class WideSnapshot {
       const { entries } = await this.#parts.read(share.reads, true);
       const isEqual = ({ found, version }: KeyState, at: number): boolean =>
         found === entries[at]!.found && isSame(version, entries[at]!.version);
-      if (!this.#read.get(share)!.entries.every(isEqual)) changes += 1;
+      if (this.#read.get(share)?.entries.every(isEqual) !== true) changes += 1;
     });
     return changes === 0;
   }
@@ -77,11 +83,11 @@ export class WideSnapshot {
     { partition, reads }: Share,
     { age, holdMs }: NonNullable<SnapshotRequest['turn']>,
   ): Promise<PartitionSnapshot> {
-    const { hlc, router } = this.#parts.context;
+    const { hlc, router, clock } = this.#parts.context;
     const { keysOnly } = this.#request;
     const none = { conditions: [], writes: [], ranks: [], call: undefined, fromMs: undefined };
     const result = await this.#parts.step(
-      { partition, ...this.#task },
+      { ...this.#task, partition, deadlineMs: stepDeadlineMs(this.#task, clock.monotonicMs()) },
       {
         kind: 'intend',
         attempt: hlc.issue('order'),

@@ -147,7 +147,7 @@ export class WideTransactions {
         decider,
         attempt: hlc.issue('order'),
         holdMs: Math.max(0, Math.floor(Math.min(holdMs, leftMs / 2))),
-        fromMs: expiry.isUnconfirmed?.() === true ? undefined : expiry.latestMs(),
+        fromMs: expiry.isUnconfirmed() ? undefined : expiry.latestMs(),
         passedMs,
         held: new Map(),
       };
@@ -176,9 +176,7 @@ export class WideTransactions {
   async #attempt(run: Run): Promise<End> {
     const { job, decider, attempt } = run;
     const { namespace, trace, write } = job;
-    // The rest of the time is for the abort, which makes a failure certain.
-    const leftMs = job.deadlineMs - this.#parts.context.clock.monotonicMs();
-    const deadlineMs = job.deadlineMs - Math.min(SERIAL_LIMITS.abortMs, leftMs / 4);
+    const deadlineMs = stepDeadlineMs(job, this.#parts.context.clock.monotonicMs());
     const early = await this.#intendAll(run, deadlineMs).catch(expected);
     if (early !== undefined) return this.#conclude(run, early);
     const there = { namespace, partition: decider.partition };
@@ -297,7 +295,8 @@ export class WideTransactions {
     if (nowMs - this.#usesSinceMs >= periodMs || this.#uses[0].size >= partitions)
       [this.#uses, this.#usesSinceMs] = [[new Map(), this.#uses[0]], nowMs];
     const [recent, earlier] = this.#uses;
-    let [busiest, most] = [shares[0]!, 0];
+    let busiest = shares[0]!;
+    let most = 0;
     for (const share of shares) {
       const name = `${namespace} ${byteText(share.partition)}`;
       const count = (recent.get(name) ?? 0) + 1;
@@ -308,6 +307,11 @@ export class WideTransactions {
     const writers = shares.filter(({ writes }) => writes.length > 0);
     return writers.length === 1 ? writers[0]! : busiest;
   }
+}
+
+/** Keeps a little of a call's time, to make a failure certain and to report its cause. */
+export function stepDeadlineMs({ deadlineMs }: WideTask, nowMs: number): number {
+  return deadlineMs - Math.min(SERIAL_LIMITS.abortMs, (deadlineMs - nowMs) / 4);
 }
 
 function contended(): KvError {

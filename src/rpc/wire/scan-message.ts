@@ -21,13 +21,20 @@ export function encodeScanResponse(page: ScanResult): Buffer {
   writer.string(3, page.startCursor);
   writer.double(4, page.progress);
   writer.string(5, page.clusterId);
+  if (page.isSnapshot !== undefined) writer.uintAlways(6, Number(page.isSnapshot));
   return writer.finish();
 }
 
 /** Decodes a ScanResponse from parts that each hold whole fields. */
 export function decodeScanResponse(parts: readonly Uint8Array[]): ScanResponse {
   const entries: ScanEntry[] = [];
-  const page = { entries, cursor: '', startCursor: '', progress: 0, clusterId: '' };
+  const page: { -readonly [K in keyof ScanResponse]: ScanResponse[K] } = {
+    entries,
+    cursor: '',
+    startCursor: '',
+    progress: 0,
+    clusterId: '',
+  };
   for (const bytes of parts) {
     const part = ScanResponse.decode(bytes);
     for (const entry of part.entries) entries.push(entry);
@@ -35,6 +42,7 @@ export function decodeScanResponse(parts: readonly Uint8Array[]): ScanResponse {
     page.startCursor ||= part.startCursor;
     page.progress ||= part.progress;
     page.clusterId ||= part.clusterId;
+    if (part.isSnapshot !== undefined) page.isSnapshot = part.isSnapshot;
   }
   return page;
 }

@@ -9,7 +9,7 @@ import {
   writeOutcome,
   writeReport,
 } from '../../core/serial/ledger.js';
-import { readReceipt, writeReceipt } from '../../core/serial/proposal-fields.js';
+import { readReceipt, writeReceipt } from '../../core/serial/receipt.js';
 import type { Call, Part, Step, StepResult } from '../../core/serial/steps.js';
 import type { PartitionSnapshot } from '../../core/snapshot.js';
 import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';

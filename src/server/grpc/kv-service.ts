@@ -1,7 +1,9 @@
 import type { handleUnaryCall, sendUnaryData, ServerUnaryCall } from '@grpc/grpc-js';
 import { canonicalLevel } from '../../core/consistency-level.js';
 import { asKvError, badUsage, KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
 import {
+  transactionMs,
   errorForCaller,
   isWrite,
   type ClientRequest,
@@ -64,7 +66,11 @@ function unary<Q extends { readonly level: string }, R>(
     try {
       const level = canonicalLevel(call.request.level);
       const request = requestOf(Object.assign(call.request, { level }));
-      const remainingMs = remainingOf(call, env.clock.wallMs());
+      const remainingMs = remainingOf(
+        call,
+        env.clock.wallMs(),
+        LIMITS.requestMs + transactionMs(request),
+      );
       const { caller } = env.identify(call);
       // A router would otherwise keep retrying, and could restamp over the caller's next write.
       const cancellation =

@@ -92,7 +92,7 @@ async function sendScan(
         'other scans and feeds hold the memory for pages; retry later',
       );
     }
-    const pageSize = Math.min(keysLeft, request.pageSize || SCAN_LIMITS.pageEntries);
+    const pageSize = Math.min(keysLeft, request.pageSize || SCAN_LIMITS.partitionRecords);
     const next = { ...request, namespace, cursor, pageSize, level: canonicalLevel(request.level) };
     const pageMs = remainingOf(call, clock.wallMs(), SCAN_LIMITS.pageMs);
     await facade.scan(next, pageMs * WORK_SHARE, caller).then(deliver);

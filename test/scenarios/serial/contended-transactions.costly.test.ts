@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import type { ScanOptions } from '../../../src/client/scan.js';
 import type { TransactionScope } from '../../../src/client/transaction.js';
 import { createNamespace, NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
 import { Deferred } from '../../../src/stdx/deferred.js';
@@ -10,13 +11,13 @@ async function threeNodes() {
   const cluster = await BootedCluster.of(3, 5, withLittleUpkeep);
   await createNamespace(cluster);
   const { client: kv } = cluster.client('c');
-  /** Runs a transaction on the tag `t`, and returns its number of attempts. */
+  /** Runs a transaction, and returns its number of attempts. */
   const attemptsOf = async (
     body: (t: TransactionScope, attempt: number) => Promise<unknown>,
     timeoutMs?: number,
   ): Promise<number> => {
     let attempts = 0;
-    await kv.transaction('t', (t) => body(t, ++attempts), { timeoutMs, ...WHERE });
+    await kv.transaction((t) => body(t, ++attempts), { timeoutMs, ...WHERE });
     return attempts;
   };
   /** Starts a transaction that conflicts once on `{t}n`, and then runs `inTurn`. */
@@ -33,7 +34,7 @@ async function threeNodes() {
     return { done };
   };
   const textOf = async (key: string) => (await cluster.run(kv.get(key, WHERE))).text();
-  return { cluster, attemptsOf, takeTurn, textOf };
+  return { cluster, kv, attemptsOf, takeTurn, textOf };
 }
 
 async function increment(t: TransactionScope, key: string): Promise<void> {
@@ -47,6 +48,7 @@ function times<T>(count: number, make: (n: number) => Promise<T>): Promise<T[]> 
 it.each([
   ['one key', (): string[] => ['{t}0'], '200'],
   ['pairs of five keys', (n: number): string[] => [`{t}${n % 5}`, `{t}${(n + 1) % 5}`], '80'],
+  ['a hot key and their own', (n: number): string[] => [`own${n}`, '{t}0'], '200'],
 ])('200 concurrent transactions on %s take at most 3 attempts each', async (_, keysOf, sum) => {
   const { cluster, attemptsOf, textOf } = await threeNodes();
   const run = (n: number): Promise<number> =>
@@ -84,25 +86,102 @@ it('a stuck transaction loses its turn before the others time out', async () => 
   const { cluster, attemptsOf, takeTurn } = await threeNodes();
   await takeTurn(() => new Deferred<void>().promise);
   const attempts = await cluster.run(times(5, () => attemptsOf((t) => increment(t, '{t}n'))));
-  expect(attempts).toEqual([1, 1, 1, 1, 1]);
+  expect(Math.max(...attempts)).toBeLessThanOrEqual(3);
 });
 
-it('a transaction that times out in the queue fails, and leaves it', async () => {
-  const { cluster, attemptsOf, takeTurn, textOf } = await threeNodes();
-  const hasRead = new Deferred<void>();
-  const mayCommit = new Deferred<void>();
-  const waiter = attemptsOf(async (t) => {
-    await increment(t, '{t}n');
-    hasRead.resolve();
-    await mayCommit.promise;
-  }, 300).catch((error: unknown) => error);
-  await cluster.run(hasRead.promise);
-  const { done } = await takeTurn(() => waiter);
-  mayCommit.resolve();
-  expect(await cluster.run(waiter)).toMatchObject({
-    code: 'KV_CONDITION_FAILED',
+it('30 clients that read and write one key all commit, in 3 attempts', async () => {
+  const { cluster, textOf } = await threeNodes();
+  const attempts: number[] = [];
+  const work = async (n: number): Promise<void> => {
+    const { client } = cluster.client(`c${n}`);
+    for (let i = 0; i < 4; i++) {
+      let runs = 0;
+      await client.transaction((t) => ((runs += 1), increment(t, 'n')), WHERE);
+      attempts.push(runs);
+    }
+  };
+  await cluster.run(times(30, work));
+  expect(Math.max(...attempts)).toBeLessThanOrEqual(3);
+  expect(await textOf('n')).toBe('120');
+});
+
+it('a transaction that only reads gets a snapshot beside busy writers', async () => {
+  const { cluster, kv, attemptsOf } = await threeNodes();
+  const state = { isDone: false };
+  const writes = [
+    { kind: 'add', key: 'a', amount: -1 },
+    { kind: 'add', key: 'b', amount: 1 },
+  ] as const;
+  const writers = times(3, async () => {
+    while (!state.isDone) await kv.transact({ writes }, WHERE);
+  });
+  await cluster.scheduler.advance(50);
+  let sum = NaN;
+  const audit = attemptsOf(async (t) => {
+    sum = Number((await t.get('a')).text()) + Number((await t.get('b')).text());
+  });
+  expect(await cluster.run(audit)).toBe(2);
+  expect(sum).toBe(0);
+  state.isDone = true;
+  await cluster.run(writers);
+});
+
+it('a transaction that loses until its timeout says that it was contended', async () => {
+  const { cluster, kv, attemptsOf } = await threeNodes();
+  let keys = 0;
+  const loser = attemptsOf(async (t) => {
+    const key = `k${keys++}`;
+    await increment(t, key);
+    await kv.add(key, 1, WHERE);
+  }, 300);
+  expect(await cluster.failure(loser)).toMatchObject({
+    code: 'KV_CONTENDED',
     outcome: 'not_applied',
   });
-  expect(await cluster.run(done)).toBe(2);
-  expect(await textOf('{t}n')).toBe('2');
+});
+
+it.each([undefined, 't'])('a function with an id applies once (tag: %s)', async (tag) => {
+  const { cluster, kv, textOf } = await threeNodes();
+  const options = { id: 'pay', ...WHERE };
+  const body = async (t: TransactionScope): Promise<string> => {
+    if ((await t.get('{t}funds')).text() !== '1') throw new Error('no funds');
+    t.add('{t}funds', -1);
+    t.add('{t}paid', 1);
+    return 'paid';
+  };
+  const pay = () =>
+    cluster.run(
+      tag === undefined ? kv.transaction(body, options) : kv.transaction(tag, body, options),
+    );
+  await expect(pay()).rejects.toThrow('no funds');
+  await cluster.run(kv.add('{t}funds', 1, WHERE));
+  expect(await pay()).toBe('paid');
+  expect(await pay()).toBeUndefined();
+  await cluster.run(kv.add('{t}funds', 1, WHERE));
+  expect(await pay()).toBeUndefined();
+  expect(await textOf('{t}paid')).toBe('1');
+});
+
+it("a tag's scan is one snapshot beyond the size of a page, or says that it is none", async () => {
+  const { cluster, kv } = await threeNodes();
+  const writes = Array.from(
+    { length: 1_100 },
+    (_, i) => ({ kind: 'put', key: `{t}${i}`, value: 'v' }) as const,
+  );
+  await cluster.run(kv.transact({ writes }, WHERE));
+  const pagesOf = async (options: ScanOptions) => {
+    const pages = [];
+    for await (const page of kv.scan({ tag: 't', ...options, ...WHERE }).pages())
+      pages.push([page.entries.length, page.isSnapshot]);
+    return pages;
+  };
+  expect(await cluster.run(pagesOf({ snapshot: true }))).toEqual([[1_100, true]]);
+  expect(await cluster.run(pagesOf({ limit: 5, snapshot: true }))).toEqual([[5, true]]);
+  expect(await cluster.run(pagesOf({ pageSize: 600 }))).toEqual([
+    [600, false],
+    [500, false],
+  ]);
+  expect(await cluster.failure(pagesOf({ pageSize: 600, snapshot: true }))).toMatchObject({
+    code: 'KV_VALUE_TOO_LARGE',
+  });
 });

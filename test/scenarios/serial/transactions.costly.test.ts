@@ -1,11 +1,13 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import type { ClientResult } from '../../../src/core/operations.js';
 import type { Step, StepResult } from '../../../src/core/serial/steps.js';
 import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
+import { Resolver } from '../../../src/node/serial/resolver.js';
 import { NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { Deferred } from '../../../src/stdx/deferred.js';
+import { A, B, D, SerialCluster, X } from '../../support/serial/serial-cluster.js';
 import {
   absent,
   add,
@@ -57,6 +59,35 @@ describe('a transaction across partitions', () => {
     expect(await read('a', 'b', 'c')).toEqual(['5', '7', 'x']);
     await wait(200);
     expect(ledgers()).toBe(0);
+  });
+
+  it('takes hundreds of partitions', async () => {
+    const { call, read } = await wideCluster();
+    const keys = Array.from({ length: 300 }, (_, i) => `k${i}`);
+    expect(await call(transact(keys.map((key) => put(key, key))))).toMatchObject({
+      kind: 'written',
+    });
+    expect(await read(...keys)).toEqual(keys);
+  });
+
+  it('counts against the limit of each partition that it writes', async () => {
+    const keyLimit = { count: 1, periodMs: 3_600_000 };
+    const { call } = await wideCluster(undefined, { keyLimit });
+    await call(transact(TRANSFER));
+    expect(await call(transact([add('c', 1), add('b', 1)]))).toMatchObject({
+      code: 'KV_RATE_LIMITED',
+    });
+    expect(await call(transact([add('c', 1)]))).toMatchObject({ sums: [1n] });
+  });
+
+  it('goes on while one node is dead', async () => {
+    const { cluster, call, read } = await wideCluster();
+    cluster.kill('n2');
+    for (let i = 0; i < 5; i++)
+      expect(await call(transact(TRANSFER), i % 2 === 0 ? 'n1' : 'n3')).toMatchObject({
+        kind: 'written',
+      });
+    expect(await read('a', 'b')).toEqual(['-5', '5']);
   });
 
   it('waits for the end of an upgrade', async () => {
@@ -150,6 +181,36 @@ describe('after its coordinator has stopped', () => {
     expect(await stage.cluster.run(count())).toBe(4);
   });
 
+  it('full disks refuse new transactions, but end this one', async () => {
+    const stage = await wideCluster();
+    delay(stage, 'resolve');
+    await stage.call(transact(TRANSFER));
+    for (const name of ['n1', 'n2', 'n3']) stage.cluster.machine(name).disk.setFreeBytes(1 << 20);
+    await stage.wait(3_000);
+    expect(await stage.call(transact([add('x', 1), add('y', 1)]))).toMatchObject({
+      code: 'KV_DISK_FULL',
+      outcome: 'not_applied',
+    });
+    expect(await stage.read('b')).toEqual(['1']);
+    await stage.wait(10_000);
+    expect(stage.ledgers()).toBe(0);
+  });
+
+  it('no purge passes it while it cannot be ended', async () => {
+    const stage = await wideCluster((cluster) => {
+      cluster.startOptions = { vnodes: 4, repairCycleMs: 15_000 };
+      cluster.settings = { ...cluster.settings, graceMs: 15_000, hintWindowMs: 15_000 };
+    });
+    stage.hooks.intercept = (step) =>
+      step.kind === 'resolve' ? Promise.reject(new KvError('KV_UNAVAILABLE', 'lost')) : undefined;
+    await stage.call(transact(TRANSFER));
+    await stage.wait(70_000);
+    stage.hooks.intercept = undefined;
+    expect(await stage.read('a', 'b')).toEqual(['-1', '1']);
+    await stage.wait(10_000);
+    expect(stage.ledgers()).toBe(0);
+  });
+
   it('the owners end it by themselves, even after a restart of all', async () => {
     const stage = await wideCluster();
     delay(stage, 'resolve');
@@ -161,6 +222,19 @@ describe('after its coordinator has stopped', () => {
     await stage.wait(20_000);
     expect(stage.ledgers()).toBe(0);
     expect(await stage.read('a', 'b')).toEqual(['-1', '1']);
+  });
+});
+
+it('a move carries an intent and its outcome to the new owners', async () => {
+  const stage = await SerialCluster.open();
+  const other = stage.keyWhere(D, (owners) => owners.includes(D));
+  const lost = vi.spyOn(Resolver.prototype, 'release').mockResolvedValue();
+  onTestFinished(() => lost.mockRestore());
+  await stage.run(stage.send(X, transact([add(other, -1), add(stage.partition, 1)])));
+  await stage.plan({ kind: 'stage-leave', nodeId: stage.at(A).node.nodeId, isDead: false });
+  stage.kill(B);
+  expect(await stage.run(stage.send(X, snapshot([other, stage.partition])))).toMatchObject({
+    snapshot: { entries: [{ value: utf8Encode('-1') }, { value: utf8Encode('1') }] },
   });
 });
 
@@ -195,7 +269,10 @@ describe('a late or repeated step', () => {
     const stage = await wideCluster();
     for (const other of ['x', 'y']) await stage.call(transact([add('b', 0), add(other, 0)]));
     const decides: (() => Promise<StepResult>)[] = [];
-    stage.hooks.intercept = (step, _, run) => void (step.kind === 'decide' && decides.push(run));
+    stage.hooks.intercept = (step, _, run) => {
+      if (step.kind === 'decide') decides.push(run);
+      return undefined;
+    };
     const check = transact([], [absent('a'), present('b')], { id: 'check' });
     const { version } = (await stage.call(check)) as ClientResult;
     await stage.wait(50);

@@ -1,4 +1,5 @@
 import { KvError } from '../../../src/core/errors.js';
+import type { NamespaceSpec } from '../../../src/core/metadata/cluster-metadata.js';
 import type { ClientRequest, ClientResult } from '../../../src/core/operations.js';
 import type { Step, StepResult } from '../../../src/core/serial/steps.js';
 import { STATE_KEYS, STATE_KIND } from '../../../src/core/serial/state-format.js';
@@ -68,9 +69,10 @@ type Interceptor = (
 /** Three nodes with a serial namespace, in which a test delays, repeats or loses the steps of transactions. */
 export async function wideCluster(
   prepare: Parameters<typeof BootedCluster.of>[2] = withLittleUpkeep,
+  spec: Partial<NamespaceSpec> = {},
 ) {
   const cluster = await BootedCluster.of(3, 5, prepare);
-  await createNamespace(cluster);
+  await createNamespace(cluster, spec);
   await cluster.run(cluster.at('n1').node.metadata.open(5_000));
   await cluster.scheduler.advance(100);
   const hooks: { intercept?: Interceptor | undefined } = {};

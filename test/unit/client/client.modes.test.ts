@@ -52,7 +52,10 @@ it.each(['returns', 'throws'])(
     let runs = 0;
     const nodes = new ScriptedNodes((sent) => {
       if (sent.request.kind === 'get') return read(sent);
-      return runs === 1 ? conflict : acknowledged(sent);
+      if (sent.request.kind !== 'snapshot') return conflict;
+      const absent = { found: false, value: undefined, version: undefined, expiresAtMs: undefined };
+      const snapshot = { nowMs: 0, defaultTtlMs: undefined, entries: [absent, absent] };
+      return { kind: 'read', snapshot, coordinator: 'n1', tookMs: 0, trace: undefined, ...absent };
     });
     const result = nodes.client.transaction('t', async (t) => {
       await Promise.all([t.get('{t}a'), t.get('{t}b')]);
@@ -84,7 +87,7 @@ it('stops retrying conflicts at the timeout', async () => {
       t.delete('k');
     }),
   );
-  expect(ended).toMatchObject({ code: conflict.code, outcome: 'not_applied' });
+  expect(ended).toMatchObject({ code: 'KV_CONTENDED', outcome: 'not_applied' });
   expect(nodes.requests.length).toBeGreaterThan(10);
 });
 

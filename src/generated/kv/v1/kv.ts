@@ -706,7 +706,10 @@ export interface ScanRequest {
   readonly keysOnly: boolean;
   /** Continues a scan with the same namespace and filters. */
   readonly cursor: string;
-  /** Maximum entries per page. Default and upper limit: 1000. */
+  /**
+   * Maximum entries per page. Default and upper limit: 1000, or 10,000 for the first page of a
+   * hash tag in a serial namespace.
+   */
   readonly pageSize: number;
   /** Ends the stream after this many entries, or pages. 0: no limit. */
   readonly limit: number;
@@ -725,6 +728,8 @@ export interface ScanResponse {
   /** The share of the ring that is done, from 0 to 1. Within a hash tag it is 0 until the end. */
   readonly progress: number;
   readonly clusterId: string;
+  /** Only for a hash tag in a serial namespace: whether this page is the whole scan, and so a snapshot. */
+  readonly isSnapshot?: boolean | undefined;
 }
 
 export interface ScanEntry {
@@ -4789,7 +4794,7 @@ export const ScanRequest: MessageFns<ScanRequest> = {
 };
 
 function createBaseScanResponse(): ScanResponse {
-  return { entries: [], cursor: "", startCursor: "", progress: 0, clusterId: "" };
+  return { entries: [], cursor: "", startCursor: "", progress: 0, clusterId: "", isSnapshot: undefined };
 }
 
 export const ScanResponse: MessageFns<ScanResponse> = {
@@ -4808,6 +4813,9 @@ export const ScanResponse: MessageFns<ScanResponse> = {
     }
     if (message.clusterId !== "") {
       writer.uint32(42).string(message.clusterId);
+    }
+    if (message.isSnapshot !== undefined) {
+      writer.uint32(48).bool(message.isSnapshot);
     }
     return writer;
   },
@@ -4863,6 +4871,14 @@ export const ScanResponse: MessageFns<ScanResponse> = {
             }
 
             message.clusterId = reader.string();
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.isSnapshot = reader.bool();
             continue;
           }
         }

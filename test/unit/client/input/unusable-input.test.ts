@@ -135,7 +135,7 @@ const ARGUMENTS: readonly (readonly [name: string, takes: string, call: Call, ne
   ['a version', '', ({ client }, ifVersion) => client.delete('k', { ifVersion }), VERSION],
   [
     'transaction',
-    `${READ} ttlMs`,
+    `${READ} ttlMs id`,
     (n, given) => n.client.transaction('k', (t) => t.get('k'), given),
   ],
   ['t.get', '', inBody((t, given) => t.get('k', given))],

@@ -60,7 +60,7 @@ const entries = {
   intents: [{ ...holder, version, id: receipt.id, reads: [key], writes, report }],
   outcomes: [outcome],
 };
-const ledger = encodeLedger(entries)!;
+const ledger = encodeLedger(entries);
 const call = { id: receipt.id, hash: receipt.hash, call: version, isRetry: true, isBody: true };
 const part = {
   ...transaction,
@@ -201,7 +201,7 @@ describe('serial messages', () => {
   });
 
   it('carry a ledger that decodes to what was encoded', () => {
-    expect(decodeLedger(ledger.slice())).toEqual(entries);
+    expect(decodeLedger(ledger?.slice())).toEqual(entries);
   });
 
   it('append a range and its page', () => {
