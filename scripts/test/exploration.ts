@@ -22,6 +22,7 @@ const WORKLOADS = [
   '--minutes 3 --hot-keys',
   '--minutes 2 --mode serial',
   '--minutes 2 --mode siblings',
+  '--minutes 1 --mode bank',
   '--minutes 1 --mode redis --clients 3',
 ];
 const SHAPES = ['--nodes 5', '--nodes 5 --routers 2', '--nodes 5 --heal', '--nodes 6 --dcs 2'];

@@ -79,8 +79,9 @@ for the rules and the scenario file syntax.`);
       default: 'heavy',
     }),
     mode: Flags.option({
-      summary: 'namespace mode of the workload; redis uses the Redis protocol',
-      options: ['lww', 'serial', 'siblings', 'redis'] as const,
+      summary:
+        'namespace mode of the workload; redis uses the Redis protocol, and bank transactions across tags',
+      options: ['lww', 'serial', 'siblings', 'redis', 'bank'] as const,
       default: 'lww',
     })(),
     'ring-changes': Flags.boolean({

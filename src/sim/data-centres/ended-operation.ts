@@ -7,6 +7,8 @@ export interface EndedOperation {
   readonly kind: string;
   readonly namespace: string;
   readonly key: string;
+  /** The keys whose replicas must work for it to succeed, if that is more than `key`. */
+  readonly needs?: readonly string[] | undefined;
   readonly level: string;
   readonly startMs: number;
   /** Its id in the `lww` history. */

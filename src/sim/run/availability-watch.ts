@@ -156,13 +156,13 @@ export class AvailabilityWatch {
 
   /** Whether enough working replicas reach each other and the client. */
   #isReachable(operation: EndedOperation, { view, working, faults }: Sample): boolean {
-    const { client } = operation;
+    const { client, namespace, needs = [operation.key] } = operation;
     const level = levelOf(operation);
-    const placed = view && place(view, operation);
-    if (placed === undefined) return false;
+    const placed = needs.flatMap((key) => (view && place(view, { namespace, key })) ?? []);
+    if (placed.length === 0) return false;
     const dc = dcOf(client, this.#dcs);
-    const groups = placed.sets.flatMap((owners) =>
-      groupsOf(level, owners, isLocal(level) ? dc : placed.home),
+    const groups = placed.flatMap(({ sets, home }) =>
+      sets.flatMap((owners) => groupsOf(level, owners, isLocal(level) ? dc : home)),
     );
     const areLinked = (a: string, b: string): boolean =>
       !faults.some((fault) => separates(fault, [a, dcOf(a, this.#dcs)], [b, dcOf(b, this.#dcs)]));

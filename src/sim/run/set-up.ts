@@ -27,9 +27,10 @@ export function clusterOf(scheduler: Scheduler, options: SimOptions): SimCluster
     ...(options.fullDisks === true && { diskReserveBytes: DRILL_RESERVE_BYTES }),
   };
   cluster.settings = settingsOf(chanceOf(seed, 'settings'), graceMs);
-  // Format 12 concerns only Paxos. One seed in seven runs as in an upgrade that is not finished.
-  if ((options.mode === 'serial' || options.mode === 'redis') && seed % 7 !== 6)
-    cluster.finishUpgrade();
+  // Format 12 concerns only Paxos. One seed in seven runs as in an upgrade that is not finished,
+  // which the bank cannot.
+  const usesPaxos = options.mode === 'serial' || options.mode === 'redis';
+  if (options.mode === 'bank' || (usesPaxos && seed % 7 !== 6)) cluster.finishUpgrade();
   if (options.churn === true) cluster.settings = withEarlyPurge(cluster.settings);
   // Without faults, the purge must not rely on the simulator's short repair cycle.
   if (options.churn === true && options.faults === 'none')

@@ -3,8 +3,8 @@ import type { Intensity } from '../faults/random-schedule.js';
 import type { Turns } from '../scheduler.js';
 import type { ViewCodecs } from './view-reader.js';
 
-/** The workloads other than `lww`. Each uses a namespace of its name. */
-type SimMode = 'serial' | 'siblings' | 'redis';
+/** The workloads other than `lww`. Each uses a namespace of its name; `bank` uses `serial`. */
+type SimMode = 'serial' | 'siblings' | 'redis' | 'bank';
 
 /** The inputs of a simulation. Equal options produce identical runs. */
 export interface SimOptions {

@@ -1,5 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import type { Random } from '../../env/random.js';
+import { BankWorkload } from '../bank/bank-workload.js';
 import { checkHistory } from '../check/check-history.js';
 import { LevelWatch } from '../data-centres/level-watch.js';
 import { CALLS_MS } from '../faults/aftermath.js';
@@ -56,7 +57,12 @@ import { ViewReader } from './view-reader.js';
 import { WatermarkWatch } from './watermark-watch.js';
 import { chanceOf, type World } from './world.js';
 
-const WORKLOADS = { serial: SerialWorkload, siblings: SiblingsWorkload, redis: RedisWorkload };
+const WORKLOADS = {
+  serial: SerialWorkload,
+  siblings: SiblingsWorkload,
+  redis: RedisWorkload,
+  bank: BankWorkload,
+};
 
 const MINUTE_MS = 60_000;
 /** Mean time between a client's operations, per data centre: each adds as much work again. */
@@ -76,6 +82,10 @@ const SLICE_MS = 5_000;
  */
 export async function simulate(options: SimOptions, host: SimHost): Promise<SimReport> {
   return await new Simulation(options, host).run();
+}
+
+function namespaceOf({ mode }: SimOptions): string {
+  return mode === 'bank' ? 'serial' : (mode ?? 'default');
 }
 
 class Simulation {
@@ -216,7 +226,7 @@ class Simulation {
     this.#levels.availability.start(this.#schedule);
     // The operator drops voters, and the drill leaves none to spare.
     if (!hasDrill) this.#operator.start();
-    if (this.#options.ringChanges === true) this.#ring.start(this.#options.mode);
+    if (this.#options.ringChanges === true) this.#ring.start(namespaceOf(this.#options));
     if (this.#options.faults !== 'none') this.#routers?.startFaults();
     const bursts = this.#options.hotKeys === true ? this.#startBursts() : undefined;
     const healing = this.#options.heal === true ? this.#startHealing() : undefined;
@@ -277,7 +287,7 @@ class Simulation {
       world: this.#world,
       findings: this.#findings,
       random: chanceOf(this.#options.seed, 'feed'),
-      namespace: this.#options.mode ?? 'default',
+      namespace: namespaceOf(this.#options),
     });
     await this.#feed.start();
   }

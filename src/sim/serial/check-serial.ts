@@ -2,7 +2,7 @@ import { linearize } from '../check/linearizability/linearize.js';
 import type { Model } from '../check/linearizability/model.js';
 import type { Violation } from '../workload/history.js';
 
-/** The keys of a partition: a register whose values are all different, and two counters. */
+/** The keys of a partition or group: a register whose values are all different, and two counters. */
 export const CELLS = ['note', 'a', 'b'] as const;
 export type Cell = (typeof CELLS)[number];
 
@@ -25,8 +25,8 @@ export interface SerialIntent {
 export type SerialOutcome =
   /** A read, or a failed condition, which shows its key. */
   | { readonly kind: 'saw'; readonly cell: Cell; readonly value: string; readonly version: string }
-  /** The counters that a scan returned. It skips the register, because it stores no expiry. */
-  | { readonly kind: 'scanned'; readonly a: string; readonly b: string; readonly version: '' }
+  /** Cells at one instant. A scan skips the register, because it stores no expiry. */
+  | ({ readonly kind: 'scanned'; readonly version: '' } & Readonly<Partial<Record<Cell, string>>>)
   | { readonly kind: 'applied'; readonly sums: readonly number[]; readonly version: string }
   | { readonly kind: 'not_applied' | 'unknown'; readonly code: string };
 
@@ -60,7 +60,9 @@ const PARTITION: Model<string, Step> = {
     const values = state.split(',');
     const valueOf = (cell: Cell): string => values[CELLS.indexOf(cell)]!;
     if (outcome?.kind === 'scanned')
-      return valueOf('a') === outcome.a && valueOf('b') === outcome.b ? state : undefined;
+      return CELLS.every((cell) => valueOf(cell) === (outcome[cell] ?? valueOf(cell)))
+        ? state
+        : undefined;
     const failed = tests.find((test) => !holds(test, valueOf(test.cell)));
     if (outcome?.kind === 'saw')
       return (get ?? failed?.cell) === outcome.cell && valueOf(outcome.cell) === outcome.value
@@ -86,7 +88,7 @@ function holds(test: Test, value: string): boolean {
 /**
  * Checks that a partition's calls, in start order, are linearizable, and that a value never changes
  * its version. A write with an unknown outcome takes effect once or never. Returns `undecided` if
- * the search hits its step limit.
+ * the search hits its step limit. For keys of several partitions, this is strict serializability.
  */
 export function checkPartition(
   key: string,
@@ -216,6 +218,9 @@ export function describeCall({
 
 function detailsOf(outcome: SerialOutcome): readonly (string | number)[] {
   if (outcome.kind === 'saw') return [`${outcome.cell}="${outcome.value}"`];
-  if (outcome.kind === 'scanned') return [`a="${outcome.a}"`, `b="${outcome.b}"`];
+  if (outcome.kind === 'scanned')
+    return CELLS.filter((cell) => cell in outcome).map(
+      (cell) => `${cell}="${outcome[cell] ?? ''}"`,
+    );
   return outcome.kind === 'applied' ? outcome.sums : [outcome.code];
 }

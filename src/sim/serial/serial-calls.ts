@@ -13,9 +13,18 @@ const CREATE_MS = 15_000;
 /** Large enough that the store keeps the value outside its index. */
 const LARGE_BYTES = 3_000;
 
+/** Where the cells of one history are, and how a client reads them together. */
+export interface Layout {
+  keyOf(partition: string, cell: Cell): string;
+  scan(client: KvClient, partition: string): Promise<SerialOutcome>;
+}
+
+export const ONE_TAG: Layout = { keyOf, scan };
+
 /** An intent with its target. */
 export interface TargetedIntent extends SerialIntent {
   readonly partition: string;
+  readonly layout?: Layout | undefined;
   /** The user's id of a transaction. */
   readonly id?: string | undefined;
   /** Called when a read returns a record that has an expiry. */
@@ -56,14 +65,15 @@ export function keyOf(partition: string, cell: Cell): string {
 
 /** Runs an intent through the client library. */
 export async function perform(client: KvClient, intent: TargetedIntent): Promise<SerialOutcome> {
+  const { partition, layout = ONE_TAG } = intent;
   try {
-    if (intent.isScan === true) return await scan(client, intent.partition);
+    if (intent.isScan === true) return await layout.scan(client, partition);
     if (intent.get === undefined) {
       const written = await write(client, intent);
       intent.onWritten?.(written.repeated === true);
       return outcomeOf(intent, written);
     }
-    const read = await client.get(keyOf(intent.partition, intent.get), { namespace: NAMESPACE });
+    const read = await client.get(layout.keyOf(partition, intent.get), { namespace: NAMESPACE });
     if (read.expiresAtMs !== undefined) intent.onExpiry?.(read.expiresAtMs, read.found);
     return outcomeOf(intent, read);
   } catch (error) {
@@ -110,10 +120,12 @@ export function outcomeOf({ get, tests }: SerialIntent, result: Result | KvError
 
 export function transactionOf({
   partition,
+  layout = ONE_TAG,
   tests = [],
   changes = [],
 }: TargetedIntent): Transaction {
-  const bytesOf = ({ cell }: Test | Change): Uint8Array => utf8Encode(keyOf(partition, cell));
+  const bytesOf = ({ cell }: Test | Change): Uint8Array =>
+    utf8Encode(layout.keyOf(partition, cell));
   return {
     conditions: tests.map((test) => conditionOf(bytesOf(test), test)),
     writes: changes.map((change) => writeOf(bytesOf(change), change)),
@@ -146,7 +158,9 @@ function writeOf(key: Uint8Array, change: Change): TransactionWrite {
     : { key, kind: 'put', value: padded(change.set), ttlMs: change.ttlMs };
 }
 
-/** Makes about one value in ten large. */
+/** Makes about one value in ten large, but no counter. */
 function padded(value: string): Uint8Array {
-  return utf8Encode(value.endsWith('0') ? value.padEnd(LARGE_BYTES) : value);
+  return utf8Encode(
+    value.endsWith('0') && Number.isNaN(Number(value)) ? value.padEnd(LARGE_BYTES) : value,
+  );
 }

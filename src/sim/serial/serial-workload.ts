@@ -18,7 +18,13 @@ import {
   type SerialOutcome,
 } from './check-serial.js';
 import { IdCalls } from './id-calls.js';
-import { createNamespace, keyOf, NAMESPACE, type TargetedIntent } from './serial-calls.js';
+import {
+  createNamespace,
+  NAMESPACE,
+  ONE_TAG,
+  type Layout,
+  type TargetedIntent,
+} from './serial-calls.js';
 
 /** Time for every node to learn of a step of the clocks. */
 const CLOCKS_SETTLE_MS = 20_000;
@@ -38,9 +44,16 @@ const SETTLE_MS = 6 * LIMITS.clientTotalMs;
 const READS = 5;
 const READ_AGAIN_MS = 3_000;
 
+/** A layout, with the operations that suit it. */
+export interface Groups extends Layout {
+  /** `name` is unique, and `history` has the earlier calls on the same cells. */
+  chooseIntent(name: string, history: readonly SerialCall[], random: Random): SerialIntent;
+}
+
 /** Reads, scans, conditional writes, additions and transfers, checked for linearizability. */
 export class SerialWorkload implements ModeWorkload {
   readonly #parts: ModeParts;
+  readonly #layout: Groups;
   readonly #histories = new Map<string, SerialCall[]>();
   /** Requests with a user's id and a known outcome, which every repeat must return. */
   readonly #completed: { readonly intent: TargetedIntent; readonly outcome: SerialOutcome }[] = [];
@@ -50,9 +63,10 @@ export class SerialWorkload implements ModeWorkload {
   #count = 0;
   #stopped = false;
 
-  constructor(parts: ModeParts) {
+  constructor(parts: ModeParts, layout: Groups = { chooseIntent, ...ONE_TAG }) {
     const { nodes, dcs, ringChanges } = parts.options;
     this.#parts = parts;
+    this.#layout = layout;
     this.#hasHome = (dcs === undefined ? nodes >= TWO_DC_NODES : dcs > 1) && ringChanges !== true;
     if (this.#hasHome && dcs === undefined)
       parts.world.cluster.locationOf = (host) => ({
@@ -98,7 +112,7 @@ export class SerialWorkload implements ModeWorkload {
         `proposals are still open after ${SETTLE_MS} ms without faults`,
       );
     const partitions = [...this.#histories.keys()];
-    const keys = partitions.flatMap((partition) => CELLS.map((cell) => keyOf(partition, cell)));
+    const keys = partitions.flatMap((partition) => this.#keysOf(partition));
     await awaitRepair(world, { namespace: NAMESPACE, keys }, findings);
     for (const { intent, outcome } of this.#completed) {
       const again = await scheduler.settle(this.#ids.perform(auditor.client, intent), SETTLE_MS);
@@ -110,7 +124,8 @@ export class SerialWorkload implements ModeWorkload {
         );
     }
     for (const partition of partitions)
-      for (const get of CELLS) await this.#finalRead(auditor, { partition, get });
+      for (const get of CELLS)
+        await this.#finalRead(auditor, { partition, layout: this.#layout, get });
   }
 
   check(): ReturnType<ModeWorkload['check']> {
@@ -141,6 +156,10 @@ export class SerialWorkload implements ModeWorkload {
     return [...this.#histories.values()].flat();
   }
 
+  #keysOf(partition: string): readonly string[] {
+    return CELLS.map((cell) => this.#layout.keyOf(partition, cell));
+  }
+
   async #finalRead(auditor: ModeClient, intent: TargetedIntent): Promise<void> {
     const { scheduler } = this.#parts.world.cluster;
     for (let i = 0; i < READS; i++) {
@@ -154,41 +173,26 @@ export class SerialWorkload implements ModeWorkload {
 
   #next(client: ModeClient, random: Random): void {
     const { scheduler } = this.#parts.world.cluster;
-    const beatMs = BEAT_MS * pick([1, 2], random) - (scheduler.nowMs() % BEAT_MS);
-    client.process.after(
-      (random.nextFloat() < 0.25 ? 0 : beatMs) + random.nextFloat() * JITTER_MS,
-      () => {
-        if (this.#stopped) return;
-        const partition =
-          random.nextFloat() < 0.25
-            ? `cold-${random.nextU32() % COLD}`
-            : `hot-${Math.floor(scheduler.nowMs() / HOT_MS)}`;
-        const name = `${client.name}.${++this.#count}`;
-        const intent = chooseIntent(name, this.#histories.get(partition) ?? [], random);
-        const id =
-          intent.changes !== undefined && random.nextFloat() < 0.15 && this.#keepsIds()
-            ? name
-            : undefined;
-        // `perform` handles KvError. Any other error is a bug and stops the simulation.
-        const duplicate =
-          id !== undefined && random.nextFloat() < 0.3 ? pick(this.#clients, random) : undefined;
-        void this.#run(client, { partition, id, ...intent }, duplicate).then(() => {
-          this.#next(client, random);
-        });
-      },
-    );
-  }
-
-  /** Whether no clock is still to jump so far that users' ids expire by it. */
-  #keepsIds(): boolean {
-    const { schedule, world } = this.#parts;
-    const sinceMs = world.cluster.scheduler.nowMs() - CLOCKS_SETTLE_MS;
-    return !schedule.some(
-      ({ atMs, fault }) =>
-        fault.kind === 'clock-jump' &&
-        atMs > sinceMs &&
-        Math.abs(fault.byMs) > SERIAL_LIMITS.userIdMs / 2,
-    );
+    const layout = this.#layout;
+    client.process.after(untilBeatMs(scheduler.nowMs(), random), () => {
+      if (this.#stopped) return;
+      const partition =
+        random.nextFloat() < 0.25
+          ? `cold-${random.nextU32() % COLD}`
+          : `hot-${Math.floor(scheduler.nowMs() / HOT_MS)}`;
+      const name = `${client.name}.${++this.#count}`;
+      const intent = layout.chooseIntent(name, this.#histories.get(partition) ?? [], random);
+      const id =
+        intent.changes !== undefined && random.nextFloat() < 0.15 && keepsIds(this.#parts)
+          ? name
+          : undefined;
+      // `perform` handles KvError. Any other error is a bug and stops the simulation.
+      const duplicate =
+        id !== undefined && random.nextFloat() < 0.3 ? pick(this.#clients, random) : undefined;
+      void this.#run(client, { partition, layout, id, ...intent }, duplicate).then(() => {
+        this.#next(client, random);
+      });
+    });
   }
 
   /** `duplicate` sends the same request at the same time, as a second worker with the same job would. */
@@ -226,6 +230,7 @@ export class SerialWorkload implements ModeWorkload {
         kind: 'call',
         startMs: call.startMs,
         result: errors[0] ?? [],
+        needs: this.#keysOf(partition),
         ...about,
       });
     call.outcome =
@@ -266,7 +271,28 @@ export class SerialWorkload implements ModeWorkload {
   }
 }
 
-function chooseIntent(name: string, history: readonly SerialCall[], random: Random): SerialIntent {
+/** The delay before a client's next operation. */
+export function untilBeatMs(nowMs: number, random: Random): number {
+  const beatMs = BEAT_MS * pick([1, 2], random) - (nowMs % BEAT_MS);
+  return (random.nextFloat() < 0.25 ? 0 : beatMs) + random.nextFloat() * JITTER_MS;
+}
+
+/** Whether no clock is still to jump so far that users' ids expire by it. */
+export function keepsIds({ schedule, world }: ModeParts): boolean {
+  const sinceMs = world.cluster.scheduler.nowMs() - CLOCKS_SETTLE_MS;
+  return !schedule.some(
+    ({ atMs, fault }) =>
+      fault.kind === 'clock-jump' &&
+      atMs > sinceMs &&
+      Math.abs(fault.byMs) > SERIAL_LIMITS.userIdMs / 2,
+  );
+}
+
+export function chooseIntent(
+  name: string,
+  history: readonly SerialCall[],
+  random: Random,
+): SerialIntent {
   const share = random.nextFloat();
   if (share < 0.4) return share < 0.1 ? { isScan: true } : { get: pick(CELLS, random) };
   const note = history.map(noteOf).findLast((one) => one !== undefined) ?? { is: '' };

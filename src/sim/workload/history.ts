@@ -112,6 +112,7 @@ export type RuleName =
   | 'expired-early'
   | 'not-linearizable'
   | 'wrong-repeat-mark'
+  | 'books-differ'
   | 'level-not-met'
   | 'level-unavailable'
   | 'left-data-centre'

@@ -8,6 +8,7 @@ const SIZES = {
   serial: { minutes: 1.5, clients: 6 },
   siblings: { minutes: 1.5, clients: 6 },
   redis: { minutes: 0.75, clients: 3 },
+  bank: { minutes: 0.75, clients: 4 },
 };
 
 /** The shapes of a run, under the flags with which `kv sim run` repeats it. */
