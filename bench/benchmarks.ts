@@ -13,6 +13,7 @@ const FOLDERS = {
     'redis',
     'changes',
     'serial',
+    'bank',
     'hot-key',
     'clients',
     'wire',

@@ -21,7 +21,7 @@ import { stealMeter } from '../support/usage.js';
  * docs/internals/benchmarking.md describes the load and the events.
  *
  *     npm run bench -- availability [--calls 1000000] [--rate 500] [--events kill,restart]
- *       [--fault-seconds 15,1,7,3] [--build DIR] [--logs DIR] [--feed] [--json]
+ *       [--fault-seconds 15,1,7,3] [--transfers 40] [--build DIR] [--logs DIR] [--feed] [--json]
  */
 const options = parsedOptions();
 /** The limit for the start, each event and the final reads. */
@@ -84,7 +84,11 @@ async function startLoad(): Promise<Load> {
   }
   const redis = new RedisPool(cluster.servers);
   await redis.open(signal);
-  return new Load({ library, router, redis, cluster, workload, tally, signal }, options.rate);
+  const { transferPercent, rate } = options;
+  return new Load(
+    { library, router, redis, cluster, workload, tally, transferPercent, signal },
+    rate,
+  );
 }
 
 async function play(event: EventKind, round: number, load: Load): Promise<void> {
@@ -113,7 +117,7 @@ async function measure(): Promise<void> {
     tally.begin({ name: 'none', isFault: false });
     await sleep(QUIET_MS, undefined, { signal });
     for (const event of events)
-      if (!isOver(round) && event.isDue?.(cluster) !== false)
+      if (!isOver(round) && event.isDue?.(cluster, tally.totals().calls / options.calls) !== false)
         await inTime(event.name, play(event, round, load));
   }
   tally.step('reading every key');

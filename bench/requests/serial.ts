@@ -9,9 +9,14 @@ import { formatSize } from '../../src/stdx/size.js';
 import { closedLoop, type Round } from '../support/closed-loop.js';
 import { DataSet } from '../support/data-set.js';
 import { numberOf } from '../support/flags.js';
-import { NotInstalled, type Contender } from './peers/contender.js';
-import { startEtcd } from './peers/etcd.js';
-import { startRealCluster, type RealCluster } from '../support/real-cluster.js';
+import type { Contender } from './peers/contender.js';
+import {
+  figuresOf,
+  inTurns,
+  SERIAL,
+  startEtcdIfInstalled,
+  withSerialCluster,
+} from './serial/comparison.js';
 import { printReport } from '../support/report.js';
 import { bytesIn } from '../support/usage.js';
 
@@ -25,10 +30,8 @@ const USAGE =
 
 const IN_FLIGHT = 64;
 const VALUE_BYTES = 1_024;
-const TURN_MS = 2_000;
 const CLIENTS = 10;
 const BURST = 200;
-const SERIAL = { namespace: 'accounts' };
 
 interface Options {
   readonly durationMs: number;
@@ -61,7 +64,7 @@ const CONTENTIONS: readonly Contention[] = [
 type Store = Omit<Contender, 'stop'>;
 type Operate = (store: Store, n: number) => Promise<unknown>;
 
-/** Returns the rounds of each store. They take turns, so a change of machine speed hits all. */
+/** Returns the rounds of each store. */
 async function uncontended(stores: readonly Store[], options: Options): Promise<Rounds[]> {
   const data = new DataSet('user', options.keys, VALUE_BYTES);
   const put: Operate = (store, n) => store.put(data.key(n * 7_919), data.value(n));
@@ -75,40 +78,16 @@ async function uncontended(stores: readonly Store[], options: Options): Promise<
       }),
     );
   const run = async (operate: Operate): Promise<Round[]> => {
-    await inTurns(stores, operate, options.warmUpMs);
-    return (await inTurns(stores, operate, options.durationMs)).map(meanOf);
+    const cases = stores.map((one) => ({
+      pids: one.pids,
+      operate: (n: number) => operate(one, n),
+    }));
+    await inTurns(cases, { inFlight: IN_FLIGHT, durationMs: options.warmUpMs });
+    return await inTurns(cases, { inFlight: IN_FLIGHT, durationMs: options.durationMs });
   };
   const puts = await run(put);
   const gets = await run(get);
   return stores.map((_, at) => ({ put: puts[at]!, get: gets[at]! }));
-}
-
-async function inTurns(
-  stores: readonly Store[],
-  operate: Operate,
-  durationMs: number,
-): Promise<Round[][]> {
-  const rounds = stores.map((): Round[] => []);
-  for (let leftMs = durationMs; leftMs > 0; leftMs -= TURN_MS)
-    for (const [at, store] of stores.entries()) {
-      const loop = { pids: store.pids, inFlight: IN_FLIGHT, durationMs: Math.min(TURN_MS, leftMs) };
-      rounds[at]!.push(await closedLoop(loop, (n) => operate(store, n)));
-    }
-  return rounds;
-}
-
-/** Averages the figures of a store's turns, and adds up their failures. */
-function meanOf(rounds: readonly Round[]): Round {
-  const sum = (figure: keyof Round): number => rounds.reduce((all, one) => all + one[figure], 0);
-  const mean = (figure: keyof Round): number => sum(figure) / rounds.length;
-  return {
-    perSecond: mean('perSecond'),
-    p50Ms: mean('p50Ms'),
-    p99Ms: mean('p99Ms'),
-    nodesCpuUs: mean('nodesCpuUs'),
-    clientCpuUs: mean('clientCpuUs'),
-    failed: sum('failed'),
-  };
 }
 
 /** Reports the increments of the slowest and fastest client, and checks the counter against them. */
@@ -177,27 +156,6 @@ async function burst(client: KvClient): Promise<object> {
   return { attempts: total, maxAttempts: Math.max(...attempts), tookMs };
 }
 
-async function withSerialCluster<T>(
-  use: (cluster: RealCluster, client: KvClient) => Promise<T>,
-): Promise<T> {
-  const cluster = await startRealCluster(3);
-  const client = cluster.client();
-  try {
-    const namespace = {
-      name: SERIAL.namespace,
-      mode: 'serial',
-      replication: undefined,
-      defaultTtlMs: undefined,
-      defaultLevel: 'serial',
-    } as const;
-    await client.askAny((node, ms) => node.changeNamespace({ action: 'create', namespace }, ms));
-    return await use(cluster, client);
-  } finally {
-    await client.close();
-    await cluster.stop();
-  }
-}
-
 /** Returns one row for each minute of puts. */
 function sustain(minutes: number, keys: number): Promise<object[]> {
   const data = new DataSet('user', keys, VALUE_BYTES);
@@ -239,27 +197,6 @@ function measure(
       hotKey.push(await contended(contention, { pids, endpoints }, options.durationMs));
     return { rounds, hotKey, atOnce: await burst(client) };
   });
-}
-
-async function startEtcdIfInstalled(): Promise<Contender | undefined> {
-  try {
-    return await startEtcd();
-  } catch (error) {
-    if (!(error instanceof NotInstalled)) throw error;
-    process.stderr.write(`etcd is skipped: ${error.message}\n`);
-    return undefined;
-  }
-}
-
-function figuresOf({ perSecond, p50Ms, p99Ms, nodesCpuUs, clientCpuUs, failed }: Round): object {
-  return {
-    perSecond: Math.round(perSecond),
-    p50Ms: p50Ms.toFixed(2),
-    p99Ms: p99Ms.toFixed(1),
-    nodesCpuUs: Math.round(nodesCpuUs),
-    clientCpuUs: Math.round(clientCpuUs),
-    failed,
-  };
 }
 
 async function main(): Promise<void> {

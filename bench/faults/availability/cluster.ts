@@ -44,6 +44,8 @@ export class Cluster {
   /** All nodes that ever ran, and the router. */
   readonly servers = new Map<string, Server>();
   volume: Volume | undefined;
+  /** Whether the cluster uses the formats of the build under test. */
+  isFinished = false;
   readonly #stage: Stage;
   readonly #members: RealCluster;
   /** The flags of each node, apart from its addresses. */
@@ -84,6 +86,7 @@ export class Cluster {
 
   /** Forms the cluster from nodes of `build`, and returns its router. */
   async form(build: Build): Promise<Server> {
+    this.isFinished = !build.isOld;
     while (this.nodes.length < FIRST_NODES) await this.addNode(build);
     await this.settled();
     for (const mode of ['serial', 'siblings'] as const)

@@ -17,12 +17,16 @@ export interface EventKind {
   readonly isFault: boolean;
   /** An event that must run too, so that this one can repeat. */
   readonly needs?: string;
-  readonly isDue?: (cluster: Cluster) => boolean;
+  /** `done` is the share of the run's calls that have ended. */
+  readonly isDue?: (cluster: Cluster, done: number) => boolean;
   readonly run: (scene: Scene) => Promise<void>;
 }
 
 /** `kv bench` fills a namespace and drops it. This one is large enough for the log to be collected. */
 const DROPPED = '--keys 10000 --value-size 2KiB --rate 10 --warmup 0s --duration 1s'.split(' ');
+
+/** The share of a run after which the upgrade is finished. */
+const FINISH_AFTER = 1 / 3;
 
 /** One round. The events between `join` and `decommission` have a fourth node. */
 export const EVENTS: readonly EventKind[] = [
@@ -31,10 +35,24 @@ export const EVENTS: readonly EventKind[] = [
     isFault: false,
     needs: 'upgrade',
     // The cluster is formed on the old release.
-    isDue: ({ nodes }) => nodes.some(({ isOld }) => !isOld),
+    isDue: ({ nodes, isFinished }) => !isFinished && nodes.some(({ isOld }) => !isOld),
     run: async (scene) => roll(scene, await oldBuild()),
   },
-  { name: 'upgrade', isFault: false, needs: 'downgrade', run: roll },
+  {
+    name: 'upgrade',
+    isFault: false,
+    needs: 'downgrade',
+    isDue: ({ isFinished }) => !isFinished,
+    run: roll,
+  },
+  {
+    name: 'finish',
+    isFault: false,
+    needs: 'upgrade',
+    // A downgrade is only possible before it, and a transfer only after it.
+    isDue: ({ isFinished }, done) => !isFinished && done >= FINISH_AFTER,
+    run: finishUpgrade,
+  },
   { name: 'kill', isFault: true, run: kill },
   { name: 'restart', isFault: false, run: roll },
   { name: 'pause', isFault: true, run: pause },
@@ -68,6 +86,12 @@ async function roll({ cluster, step }: Scene, build: Build = cluster.build): Pro
     step(`starting ${node.name}`);
     await cluster.restart(node, build);
   }
+}
+
+async function finishUpgrade({ cluster }: Scene): Promise<void> {
+  await cluster.command('cluster', 'upgrade', '--finish');
+  await cluster.settled();
+  cluster.isFinished = true;
 }
 
 async function addNode({ cluster, step }: Scene): Promise<void> {

@@ -25,7 +25,7 @@ export interface Seen {
 /** One call. While it is pending, it ends at infinity with an unknown outcome. */
 export interface Call {
   readonly path: Path;
-  readonly kind: 'get' | 'put' | 'delete' | 'add';
+  readonly kind: 'get' | 'put' | 'delete' | 'add' | 'transfer';
   /** A put's value, which is unique for its key. */
   readonly value: string | undefined;
   /** The read whose context a write of siblings carries. */
@@ -56,11 +56,15 @@ export function checkKey(key: Key): readonly Violation[] | 'undecided' {
   return violations.length === 0 && linearized.undecided > 0 ? 'undecided' : violations;
 }
 
+function plainKindOf({ kind }: Call): 'get' | 'put' | 'delete' {
+  return kind === 'add' || kind === 'transfer' ? 'put' : kind;
+}
+
 function lwwOperations({ name, calls }: Key): HistoryOperation[] {
   return calls.map((call, id) => ({
     id,
     client: call.path,
-    kind: call.kind === 'add' ? 'put' : call.kind,
+    kind: plainKindOf(call),
     key: name,
     level: 'quorum',
     value: call.value,
@@ -87,11 +91,19 @@ function lwwResult({ kind, outcome, seen }: Call): HistoryResult {
   return { kind: 'read', found: text !== undefined, value: text, version, expiresAtMs: undefined };
 }
 
-/** Each key is a partition of its own, so it needs one cell of the checker's model. */
+/** Each key is a partition of its own, so it needs one cell of the checker's model. Its payer has another. */
 function serialCall(call: Call): SerialCall {
   const { path, kind, value = '', startMs, endMs } = call;
   const common = { client: path, startMs, endMs, outcome: serialOutcome(call) };
   if (kind === 'get') return { get: 'a', ...common };
+  if (kind === 'transfer')
+    return {
+      changes: [
+        { cell: 'a', add: 1 },
+        { cell: 'b', add: -1 },
+      ],
+      ...common,
+    };
   return {
     changes: [kind === 'add' ? { cell: 'a', add: 1 } : { cell: 'a', set: value }],
     ...common,
@@ -102,7 +114,8 @@ function serialOutcome({ kind, outcome, seen }: Call): SerialOutcome {
   if (outcome !== 'ok') return { kind: outcome, code: '' };
   const value = seen[0]?.text ?? '';
   if (kind === 'get') return { kind: 'saw', cell: 'a', value, version: '' };
-  return { kind: 'applied', sums: kind === 'add' ? [Number(value)] : [], version: '' };
+  const sums = kind === 'add' || kind === 'transfer' ? seen.map(({ text }) => Number(text)) : [];
+  return { kind: 'applied', sums, version: '' };
 }
 
 function siblingOperations({ name, calls }: Key): SiblingOperation[] {
@@ -110,7 +123,7 @@ function siblingOperations({ name, calls }: Key): SiblingOperation[] {
   for (const call of calls)
     operations.set(call, {
       client: call.path,
-      kind: call.kind === 'add' ? 'put' : call.kind,
+      kind: plainKindOf(call),
       key: name,
       level: 'quorum',
       isFinal: false,

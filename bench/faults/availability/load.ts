@@ -1,6 +1,7 @@
 import { openLoop } from '../../../src/cli/bench/loops.js';
 import { Tally as Ticks } from '../../../src/cli/bench/tally.js';
 import type { KvClient } from '../../../src/client/client.js';
+import { assert } from '../../../src/stdx/assert.js';
 import { eachAtOnce } from '../../../src/stdx/at-once.js';
 import { clock } from '../../support/closed-loop.js';
 import { NAMESPACES, type Cluster } from './cluster.js';
@@ -26,6 +27,7 @@ interface LoadParts {
   readonly cluster: Cluster;
   readonly workload: Workload;
   readonly tally: Tally;
+  readonly transferPercent: number;
   /** Calls that end after this aborts are not counted, because the cluster is being removed. */
   readonly signal: AbortSignal;
 }
@@ -72,8 +74,8 @@ export class Load {
   }
 
   async #one(dueMs: number): Promise<void> {
-    const { cluster, workload, redis, tally, signal } = this.#parts;
-    const [key, call] = workload.next();
+    const { cluster, workload, redis, tally, signal, transferPercent } = this.#parts;
+    const [key, call] = workload.next(cluster.isFinished ? transferPercent : 0);
     const connection = call.path === 'redis' ? redis.next() : undefined;
     const wasAllOld = cluster.nodes.every(({ isOld }) => isOld);
     let server = connection?.server;
@@ -119,6 +121,15 @@ async function callLibrary(client: KvClient, key: Key, call: Call): Promise<stri
     call.seen = [{ text: String(value) }];
     return coordinator;
   }
+  if (call.kind === 'transfer') {
+    const writes = [
+      { kind: 'add', key: key.name, amount: 1 },
+      { kind: 'add', key: `payer-of-${key.name}`, amount: -1 },
+    ] as const;
+    const { sums = [], coordinator } = await client.transact({ writes }, { namespace });
+    call.seen = sums.map((sum) => ({ text: String(sum) }));
+    return coordinator;
+  }
   const options = { namespace, context: key.lastRead?.context };
   const { version, overwrittenBy, coordinator } = await (call.value === undefined
     ? client.delete(key.name, options)
@@ -134,6 +145,7 @@ async function callRedis(
 ): Promise<void> {
   if (connection === undefined)
     throw new CallError('NOT_SENT', 'no Redis listener is connected', 'not_applied');
+  assert(call.kind !== 'transfer', 'Redis clients make no transfers');
   const value = call.value === undefined ? [] : [call.value.padEnd(VALUE_BYTES)];
   const reply = await connection.call([COMMANDS[call.kind], key.name, ...value]);
   call.seen = [{ text: reply === null ? undefined : String(reply).trimEnd() }];

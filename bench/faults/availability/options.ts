@@ -2,12 +2,13 @@ import { existsSync, mkdirSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { ROOT } from '../../../test/support/processes/staged-process.js';
-import { positiveOf } from '../../support/flags.js';
+import { numberOf, positiveOf } from '../../support/flags.js';
 import { EVENTS, type EventKind } from './events.js';
 
 export interface Options {
   readonly calls: number;
   readonly rate: number;
+  readonly transferPercent: number;
   readonly events: readonly EventKind[];
   /** The length of the faults in each round. The list repeats. */
   readonly faultMs: readonly number[];
@@ -26,6 +27,7 @@ export function optionsOf(args: string[]): Options {
     options: {
       calls: { type: 'string', default: '1000000' },
       rate: { type: 'string', default: '500' },
+      transfers: { type: 'string', default: '40' },
       events: { type: 'string' },
       'fault-seconds': { type: 'string', default: '15,1,7,3' },
       build: { type: 'string', default: ROOT },
@@ -42,6 +44,7 @@ export function optionsOf(args: string[]): Options {
   return {
     calls: positiveOf('--calls', values.calls),
     rate: positiveOf('--rate', values.rate),
+    transferPercent: numberOf('--transfers', values.transfers),
     events,
     faultMs: values['fault-seconds']
       .split(',')

@@ -11,6 +11,8 @@ const SHARED_PERCENT = 10;
 const WRITE_PERCENT = 30;
 /** Of the writes. */
 const DELETE_PERCENT = 10;
+/** Of the calls on an account. The others transfer to it from a key in another partition. */
+const ACCOUNT_GET_PERCENT = 30;
 
 const MIX: readonly (readonly [Path, Mode, percent: number])[] = [
   ['library', 'lww', 40],
@@ -38,10 +40,15 @@ export class Workload {
     return [...this.#retired, ...this.#inUse.values()];
   }
 
-  next(): readonly [Key, Call] {
+  /** `transferPercent` of the library's and the router's serial calls are about transfers. */
+  next(transferPercent: number): readonly [Key, Call] {
     const [path, mode] = ROWS[randomInt(ROWS.length)]!;
     const isShared = chance(SHARED_PERCENT);
     const index = randomInt(isShared ? SHARED_KEYS : OWN_KEYS);
+    if (mode === 'serial' && path !== 'redis' && chance(transferPercent)) {
+      const account = this.#keyAt(`account-${isShared ? 'shared' : path}-${index}`, mode);
+      return [account, beginCall(account, path, chance(ACCOUNT_GET_PERCENT) ? 'get' : 'transfer')];
+    }
     const key = this.#keyAt(`${mode}-${isShared ? 'shared' : path}-${index}`, mode);
     return [key, beginCall(key, path, kindFor(key, mode === 'serial' && index % 2 === 0))];
   }

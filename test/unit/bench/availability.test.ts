@@ -71,7 +71,7 @@ it('finds an addition that was lost or counted twice', () => {
 
 it('bounds the history of each key, and shares some keys between all paths', () => {
   const workload = new Workload();
-  for (let i = 0; i < 20_000; i++) workload.next()[1].endMs = i;
+  for (let i = 0; i < 20_000; i++) workload.next(40)[1].endMs = i;
   const keys = workload.keys();
   expect(keys.flatMap(({ calls }) => calls)).toHaveLength(20_000);
   expect(Math.max(...keys.map(({ calls }) => calls.length))).toBe(64);

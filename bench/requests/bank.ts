@@ -1,0 +1,167 @@
+import { randomInt } from 'node:crypto';
+import { parseArgs } from 'node:util';
+import type { KvClient } from '../../src/client/client.js';
+import { eachAtOnce } from '../../src/stdx/at-once.js';
+import { utf8Encode } from '../../src/stdx/bytes.js';
+import { closedLoop, type Round } from '../support/closed-loop.js';
+import { BadOption, numberOf, positiveOf } from '../support/flags.js';
+import type { RealCluster } from '../support/real-cluster.js';
+import { printReport } from '../support/report.js';
+import type { Etcd } from './peers/etcd.js';
+import {
+  figuresOf,
+  inTurns,
+  SERIAL,
+  startEtcdIfInstalled,
+  withSerialCluster,
+  type Case,
+} from './serial/comparison.js';
+
+/**
+ * Measures transfers within a tag, across tags and to one merchant, beside etcd's. It then lets 30
+ * clients read and write one key, and checks that no money was made or lost.
+ *
+ *     npm run bench -- bank [--seconds 10] [--warm-up 15] [--accounts 10000] [--json]
+ */
+const { values: flags } = parseArgs({
+  options: {
+    seconds: { type: 'string', default: '10' },
+    'warm-up': { type: 'string', default: '15' },
+    accounts: { type: 'string', default: '10000' },
+    json: { type: 'boolean', default: false },
+  },
+});
+const durationMs = 1_000 * positiveOf('--seconds', flags.seconds);
+const warmUpMs = 1_000 * numberOf('--warm-up', flags['warm-up']);
+const accounts = numberOf('--accounts', flags.accounts);
+if (!Number.isInteger(accounts) || accounts < 2)
+  throw new BadOption('--accounts must be a whole number, 2 or more');
+
+/** The first shows the rate and CPU time. With the second, calls seldom wait for a core. */
+const IN_FLIGHT = [64, 2] as const;
+const OPENING_BALANCE = 1_000_000_000;
+const MERCHANT = 'merchant';
+const RIVALS = 30;
+
+const accountOf = (n: number): string => `{account-${n}}`;
+const savingsOf = (account: string): string => `${account}:savings`;
+const anyAccount = (): string => accountOf(randomInt(accounts));
+
+function twoOf(count: number): readonly [string, string] {
+  const first = randomInt(count);
+  return [accountOf(first), accountOf((first + randomInt(1, count)) % count)];
+}
+
+function transfer(client: KvClient, [from, to]: readonly [string, string]): Promise<unknown> {
+  return client.transact(
+    {
+      conditions: [{ kind: 'number', key: from, comparison: '>=', operand: 1 }],
+      writes: [
+        { kind: 'add', key: from, amount: -1 },
+        { kind: 'add', key: to, amount: 1 },
+      ],
+    },
+    SERIAL,
+  );
+}
+
+async function open(client: KvClient, etcd: Etcd | undefined): Promise<void> {
+  const balance = utf8Encode(String(OPENING_BALANCE));
+  const names = Array.from({ length: accounts }, (_, n) => accountOf(n));
+  await eachAtOnce(names, IN_FLIGHT[0], async (name) => {
+    await client.put(name, balance, SERIAL);
+    await etcd?.put(utf8Encode(name), balance);
+  });
+}
+
+function casesOf(
+  { pids }: RealCluster,
+  client: KvClient,
+  etcd: Etcd | undefined,
+): Map<string, Case> {
+  const save = (account: string) => transfer(client, [account, savingsOf(account)]);
+  const cases = new Map<string, Case>([
+    ['one tag', { pids, operate: () => save(anyAccount()) }],
+    ['two tags', { pids, operate: () => transfer(client, twoOf(accounts)) }],
+    ['hot merchant', { pids, operate: () => transfer(client, [anyAccount(), MERCHANT]) }],
+  ]);
+  if (etcd === undefined) return cases;
+  const operate = (): Promise<void> => {
+    const [from, to] = twoOf(accounts);
+    return etcd.transfer([utf8Encode(from), utf8Encode(to)], 1);
+  };
+  return cases.set('etcd', { pids: etcd.pids, operate });
+}
+
+/** Prints the figures of each case, and the ratios that have a target. */
+async function compare(cases: ReadonlyMap<string, Case>): Promise<void> {
+  const names = [...cases.keys()];
+  await inTurns([...cases.values()], { inFlight: IN_FLIGHT[0], durationMs: warmUpMs });
+  const ratios: object[] = [];
+  for (const inFlight of IN_FLIGHT) {
+    const rounds = await inTurns([...cases.values()], { inFlight, durationMs });
+    const rows = rounds.map((round, at) => ({ case: names[at], ...figuresOf(round) }));
+    printReport(`transfers: 3 nodes, ${accounts} accounts, ${inFlight} in flight`, rows, flags);
+    const ratio = (figure: keyof Round, over: string, under: string): string => {
+      const [a, b] = [rounds[names.indexOf(over)], rounds[names.indexOf(under)]];
+      return a === undefined || b === undefined ? '' : (a[figure] / b[figure]).toFixed(2);
+    };
+    ratios.push({
+      inFlight,
+      p99OverOneTag: ratio('p99Ms', 'two tags', 'one tag'),
+      cpuOverOneTag: ratio('nodesCpuUs', 'two tags', 'one tag'),
+      rateOverEtcd: ratio('perSecond', 'two tags', 'etcd'),
+      merchantOverRate: ratio('perSecond', 'hot merchant', 'two tags'),
+    });
+  }
+  printReport('transfers between two tags, compared', ratios, flags);
+}
+
+async function checkTotal(client: KvClient): Promise<void> {
+  let total = 0;
+  for await (const entry of client.scan(SERIAL)) total += Number(entry.text());
+  const surplus = total - accounts * OPENING_BALANCE;
+  if (surplus !== 0) throw new Error(`the total of all accounts has changed by ${surplus}`);
+}
+
+/** Each rival has its own client, with the default timeouts. */
+async function compete(cluster: RealCluster): Promise<object> {
+  const key = 'contended';
+  const clients = Array.from({ length: RIVALS }, () => cluster.client());
+  let attempts = 0;
+  let commits = 0;
+  try {
+    await Promise.all(clients.map((client) => client.get(key, SERIAL)));
+    const loop = { pids: cluster.pids, inFlight: RIVALS, durationMs };
+    const round = await closedLoop(loop, async (_, worker) => {
+      await clients[worker]!.transaction(
+        key,
+        async (t) => {
+          attempts += 1;
+          t.put(key, String(Number((await t.get(key)).text() ?? 0) + 1));
+        },
+        SERIAL,
+      );
+      commits += 1;
+    });
+    const counter = Number((await clients[0]!.get(key, SERIAL)).text() ?? 0);
+    if (counter < commits || counter > commits + round.failed)
+      throw new Error(`the counter is ${counter} after ${commits} increments`);
+    return { ...figuresOf(round), attemptsPerCommit: (attempts / commits).toFixed(1) };
+  } finally {
+    for (const client of clients) await client.close();
+  }
+}
+
+await withSerialCluster(async (cluster, client) => {
+  const etcd = await startEtcdIfInstalled();
+  try {
+    await open(client, etcd);
+    await compare(casesOf(cluster, client, etcd));
+  } finally {
+    await etcd?.stop();
+  }
+  await checkTotal(client);
+  printReport(`${RIVALS} clients read and write one key`, [await compete(cluster)], flags);
+});
+process.exit();
