@@ -55,8 +55,9 @@ export interface TransactionScope {
 /** Bounds of the delay after a turn has not helped: in durations of that attempt, and in ms. */
 const DELAY_ATTEMPTS = 4;
 const DELAY_MAX_MS = 200;
-/** A turn lasts this long, plus twice the time that the function took before. */
+/** Each conflict makes the next turn longer by this, plus twice the time that the function took. */
 const TURN_MS = 100;
+const TURN_MAX_MS = 1_000;
 
 /** The keys that an attempt has read in one snapshot before its function runs, by their hex. */
 interface Start {
@@ -83,6 +84,7 @@ export async function runTransaction<T>(
   const deadlineMs = clock.monotonicMs() + parts.timeoutMs;
   const keys = new Map<string, Uint8Array>();
   let age: Version | undefined;
+  let holdMs = 0;
   for (let attempts = 1, start = FRESH; ; attempts++) {
     const beganMs = clock.monotonicMs();
     const attempt = new Attempt(parts, start);
@@ -97,7 +99,7 @@ export async function runTransaction<T>(
     for (const [name, { key }] of attempt.conditions) keys.set(name, key);
     const ms = Math.floor(clock.wallMs());
     age ??= { ms, logical: 0, writerHi: random.nextU32(), writerLo: random.nextU32() };
-    const holdMs = Math.ceil(TURN_MS + 2 * attempt.bodyMs);
+    holdMs = Math.min(TURN_MAX_MS, Math.ceil(holdMs + TURN_MS + 2 * attempt.bodyMs));
     const turn = attempt.hasWrites ? { age, holdMs } : undefined;
     start = await startOf(parts, { keys: [...keys.values()], turn }, leftMs);
   }

@@ -39,7 +39,7 @@ interface Sweep {
 export class Upkeep {
   readonly #parts: UpkeepParts;
   readonly #headPace: UpkeepPacer;
-  /** The time of each ledger's newest entry, when upkeep last found only new ones in it. */
+  /** The newest entry that each ledger had at some moment. Any up to it is abandoned if it stays. */
   readonly #ledgersSeen = new WeakMap<
     Lane,
     { readonly newestMs: number; readonly sinceMs: number }
@@ -98,11 +98,10 @@ export class Upkeep {
       const { intents, outcomes } = decodeLedger(lane.ledger);
       const times = [...intents, ...outcomes].map(({ version }) => version.ms);
       const seen = this.#ledgersSeen.get(lane);
-      if (seen === undefined || times.every((ms) => ms > seen.newestMs)) {
-        this.#ledgersSeen.set(lane, { newestMs: Math.max(0, ...times), sinceMs: nowMs });
-        return;
-      }
-      if (nowMs - seen.sinceMs < SERIAL_LIMITS.openMs) return;
+      const hasOld = seen !== undefined && times.some((ms) => ms <= seen.newestMs);
+      if (hasOld && nowMs - seen.sinceMs < SERIAL_LIMITS.openMs) return;
+      this.#ledgersSeen.set(lane, { newestMs: Math.max(0, ...times), sinceMs: nowMs });
+      if (!hasOld) return;
       const { namespace, partition } = lane.address;
       await coordinator.finish(namespace, partition, seen.newestMs).catch((error: unknown) => {
         log.debug('could not finish a transaction; will retry', { error: expected(error) });

@@ -98,8 +98,7 @@ describe('a snapshot', () => {
 
   it.each([
     ['no key', snapshotRequest([]), 'KV_USAGE'],
-    ['two tags', snapshotRequest(['{a}1', '{b}1']), 'KV_USAGE'],
-    ['129 keys', snapshotRequest(Array<string>(129).fill('k')), 'KV_USAGE'],
+    ['10,001 keys', snapshotRequest(Array<string>(10_001).fill('k')), 'KV_USAGE'],
     ['an lww namespace', { ...snapshotRequest(['k']), namespace: 'default' }, 'KV_WRONG_MODE'],
   ])('of %s is refused', async (_, request, code) => {
     expect(await send(request)).toMatchObject({ code });

@@ -176,7 +176,7 @@ describe("a router's retries", () => {
   it('never send a transaction with more parts than a session can decode', async () => {
     const stage = new Stage();
     const write = { kind: 'delete', key: COMMON.key } as const;
-    const writes = Array.from({ length: 20_000 }, () => write);
+    const writes = Array.from({ length: 40_000 }, () => write);
     const parts = { version: undefined, id: undefined, conditions: [], writes };
     const request = { ...COMMON, kind: 'transact', ...parts } as const;
     expect(() => decodeTransaction(encodeTransaction(request))).toThrow(BadFrame);

@@ -144,7 +144,7 @@ const ARGUMENTS: readonly (readonly [name: string, takes: string, call: Call, ne
   ['t.delete', '', inBody((t, given) => t.delete('k', given))],
   [
     'scan',
-    'level namespace timeoutMs signal prefix tag from to newerThanMs olderThanMs keysOnly limit pageSize cursor',
+    'level namespace timeoutMs signal prefix tag from to newerThanMs olderThanMs keysOnly limit pageSize cursor snapshot',
     ({ client }, given) => client.scan(given),
   ],
   ['scan.count', '', ({ client }, given) => client.scan({ limit: 0 }).count(given)],
