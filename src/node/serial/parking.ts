@@ -70,7 +70,7 @@ export class Parking<T extends Parkable> {
       const earlier = other.submission.command;
       const rival = stepOf(earlier);
       const isAhead =
-        rival?.kind === 'intend'
+        rival?.kind === 'intend' || rival?.kind === 'decide'
           ? compareAttempts(rival, step) < 0
           : other.sinceMs <= waiting.sinceMs;
       // A call must not wait for those that wait for its own reservation.
@@ -105,14 +105,21 @@ export class Parking<T extends Parkable> {
   }
 }
 
-/** Orders the intents of a batch by age, so that a younger one does not take a key only to lose it. */
+/**
+ * Orders the intents of a batch by age, so that a younger one does not take a key only to lose it.
+ * A `decide` goes before them all, because it takes no key and may just have freed this one.
+ */
 export function oldestFirst<T extends Parkable>(batch: readonly T[]): readonly T[] {
-  const intents = batch.flatMap((one, at) => {
+  const steps = batch.flatMap((one, at) => {
     const step = stepOf(one.submission.command);
-    return step?.kind === 'intend' ? [{ one, at, step }] : [];
+    return step?.kind === 'intend' || step?.kind === 'decide' ? [{ one, at, step }] : [];
   });
-  const sorted = intents.toSorted((a, b) => compareAttempts(a.step, b.step));
+  const sorted = steps.toSorted(
+    (a, b) =>
+      Number(a.step.kind === 'intend') - Number(b.step.kind === 'intend') ||
+      compareAttempts(a.step, b.step),
+  );
   const ordered = [...batch];
-  for (const [place, { at }] of intents.entries()) ordered[at] = sorted[place]!.one;
+  for (const [place, { at }] of steps.entries()) ordered[at] = sorted[place]!.one;
   return ordered;
 }
