@@ -18,8 +18,8 @@ import {
 } from './serial/comparison.js';
 
 /**
- * Measures transfers within a tag, across tags and to one merchant, beside etcd's. It then lets 30
- * clients read and write one key, and checks that no money was made or lost.
+ * Measures transfers within a tag, across tags and to one merchant, beside etcd's. It then audits
+ * busy accounts, checks that no money was made or lost, and lets 30 clients read and write one key.
  *
  *     npm run bench -- bank [--seconds 10] [--warm-up 15] [--accounts 10000] [--json]
  */
@@ -42,6 +42,8 @@ const IN_FLIGHT = [64, 2] as const;
 const OPENING_BALANCE = 1_000_000_000;
 const MERCHANT = 'merchant';
 const RIVALS = 30;
+const AUDITED = Math.min(accounts, 100);
+const AUDITED_IN_FLIGHT = 8;
 
 const accountOf = (n: number): string => `{account-${n}}`;
 const savingsOf = (account: string): string => `${account}:savings`;
@@ -117,6 +119,32 @@ async function compare(cases: ReadonlyMap<string, Case>): Promise<void> {
   printReport('transfers between two tags, compared', ratios, flags);
 }
 
+/** Reads some accounts in one transaction, again and again, while transfers run among them. */
+async function audit({ pids }: RealCluster, client: KvClient): Promise<object[]> {
+  const names = Array.from({ length: AUDITED }, (_, n) => accountOf(n));
+  const readTotal = async (): Promise<number> => {
+    const reads = await client.transaction(
+      (t) => Promise.all(names.map((name) => t.get(name))),
+      SERIAL,
+    );
+    return reads.reduce((sum, read) => sum + Number(read.text()), 0);
+  };
+  const totals = new Set([await readTotal()]);
+  const [audits, transfers] = await Promise.all([
+    closedLoop({ pids, inFlight: 1, durationMs }, async () => totals.add(await readTotal())),
+    closedLoop({ pids, inFlight: AUDITED_IN_FLIGHT, durationMs }, () =>
+      transfer(client, twoOf(AUDITED)),
+    ),
+  ]);
+  if (totals.size > 1) throw new Error(`the audits found the totals ${[...totals].join(', ')}`);
+  return Object.entries({ audits, transfers }).map(([name, { perSecond, p99Ms, failed }]) => ({
+    case: name,
+    perSecond: Math.round(perSecond),
+    p99Ms: p99Ms.toFixed(1),
+    failed,
+  }));
+}
+
 async function checkTotal(client: KvClient): Promise<void> {
   let total = 0;
   for await (const entry of client.scan(SERIAL)) total += Number(entry.text());
@@ -161,6 +189,7 @@ await withSerialCluster(async (cluster, client) => {
   } finally {
     await etcd?.stop();
   }
+  printReport(`audits of ${AUDITED} busy accounts`, await audit(cluster, client), flags);
   await checkTotal(client);
   printReport(`${RIVALS} clients read and write one key`, [await compete(cluster)], flags);
 });
