@@ -25,6 +25,8 @@ export const BUGGIFY_POINTS = {
   'hints.small-batch': 'a replay sends one hint although more are queued',
   'hints.late-forget': 'delivered hints are not deleted, and are delivered again',
   'store.rebuilt-index': 'startup discards an intact index and rebuilds it from the record log',
+  'transaction.late-step': 'a step of a transaction across partitions is delayed',
+  'transaction.repeated-step': 'such a step runs a second time, a little later',
 } as const;
 
 export type BuggifyPoint = keyof typeof BUGGIFY_POINTS;

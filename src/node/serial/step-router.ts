@@ -8,6 +8,7 @@ import type { CompletedCommand, Submission } from './batch.js';
 import { forwardStep, hedgeForward, ownerOf } from './forwarding.js';
 import type { StepTask } from './resolver.js';
 import type { ProposerParts } from './round.js';
+import { SERIAL_LIMITS } from './serial-limits.js';
 import { votersOf } from './voters.js';
 
 type Done = (result: StepResult | KvError) => void;
@@ -34,16 +35,30 @@ export class StepRouter {
 
   /** @throws KvError */
   run(task: StepTask, step: Step): Promise<StepResult> {
+    const { clock, buggify } = this.#parts.context;
     const { namespace, partition, trace, isForwarded } = task;
-    const deadlineMs =
-      task.deadlineMs ?? this.#parts.context.clock.monotonicMs() + LIMITS.requestMs;
+    const deadlineMs = task.deadlineMs ?? clock.monotonicMs() + LIMITS.requestMs;
     const address = { namespace, token: tokenOf(partition), partition };
     return new Promise((resolve, reject) => {
       const routed = { address, step, deadlineMs, trace, isForwarded };
       const done: Done = (result) => (result instanceof KvError ? reject(result) : resolve(result));
-      const reroute = (): boolean => this.#forward(routed, done);
-      if (!reroute()) this.#runHere(routed, done, reroute);
+      if (buggify('transaction.repeated-step'))
+        this.#routeLate({ ...routed, trace: undefined }, () => undefined);
+      if (buggify('transaction.late-step')) this.#routeLate(routed, done);
+      else this.#route(routed, done);
     });
+  }
+
+  #route(routed: RoutedStep, done: Done): void {
+    const reroute = (): boolean => this.#forward(routed, done);
+    if (!reroute()) this.#runHere(routed, done, reroute);
+  }
+
+  /** Most delays are short, and a few outlast the time for which an intent may hold its keys. */
+  #routeLate(routed: RoutedStep, done: Done): void {
+    const { context, random } = this.#parts;
+    const delayMs = 1.25 * SERIAL_LIMITS.holdMs * random.nextFloat() ** 4;
+    context.clock.after(delayMs, () => this.#route(routed, done));
   }
 
   /** Returns false if this node should run the step. */

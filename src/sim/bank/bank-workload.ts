@@ -110,7 +110,9 @@ export class BankWorkload implements ModeWorkload {
       if (this.#stopped) return;
       this.#pending += 1;
       const call =
-        random.nextFloat() < 0.1 ? this.#auditAccounts(random) : this.#transfer(client, random);
+        random.nextFloat() < 0.1
+          ? this.#auditAccounts(client, random)
+          : this.#transfer(client, random);
       // Any error but a KvError is a bug, and stops the simulation.
       void call.then((error) => {
         this.#pending -= 1;
@@ -124,9 +126,11 @@ export class BankWorkload implements ModeWorkload {
     });
   }
 
-  async #auditAccounts(random: Random): Promise<KvError | undefined> {
+  async #auditAccounts({ client }: ModeClient, random: Random): Promise<KvError | undefined> {
     const { world, findings } = this.#parts;
-    const values = await snapshotOf(world.cluster, ACCOUNTS, random).catch(expected);
+    const reading =
+      random.nextFloat() < 0.5 ? readAccounts(client) : snapshotOf(world.cluster, ACCOUNTS, random);
+    const values = await reading.catch(expected);
     if (values instanceof KvError) return values;
     const balances = new Map(values.map((value, at) => [ACCOUNTS[at]!, Number(value)]));
     for (const problem of auditProblems(balances))
@@ -139,6 +143,7 @@ export class BankWorkload implements ModeWorkload {
     const transfer = this.#chooseTransfer(random);
     const id = random.nextFloat() < 0.2 && keepsIds(this.#parts) ? transfer.marker : undefined;
     const callers = id === undefined ? [client] : [client, pick(this.#clients, random).client];
+    const pay = random.nextFloat() < 0.3 ? payByFunction : payByCondition;
     const startMs = world.cluster.scheduler.nowMs();
     const ends = await Promise.all(callers.map((one) => pay(one, transfer, id).catch(expected)));
     const outcomes = ends.map((end) => (end instanceof KvError ? end.outcome : end));
@@ -163,7 +168,34 @@ export class BankWorkload implements ModeWorkload {
   }
 }
 
-async function pay(
+function readAccounts(client: KvClient): Promise<readonly string[]> {
+  return client.transaction(
+    (t) => Promise.all(ACCOUNTS.map(async (account) => (await t.get(account)).text() ?? '')),
+    SERIAL,
+  );
+}
+
+async function payByFunction(
+  client: KvClient,
+  { marker, from, to, amount }: Transfer,
+  id: string | undefined,
+): Promise<Transfer['outcome']> {
+  const outcome = await client.transaction(
+    async (t): Promise<Transfer['outcome']> => {
+      const balance = Number((await t.get(from)).text() ?? 0);
+      if (balance < amount && from !== MERCHANT) return 'not_applied';
+      t.put(from, String(balance - amount));
+      t.add(to, amount);
+      t.add(marker, 1);
+      return 'applied';
+    },
+    { id, ...SERIAL },
+  );
+  // A repeat of the id has no result.
+  return outcome ?? 'applied';
+}
+
+async function payByCondition(
   client: KvClient,
   { marker, from, to, amount }: Transfer,
   id: string | undefined,

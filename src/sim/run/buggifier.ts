@@ -11,12 +11,14 @@ export class Buggifier {
   readonly #chances = new Map<BuggifyPoint, number>();
   readonly #taken = new Map<BuggifyPoint, number>();
 
-  constructor(random: Random) {
+  /** The points of transactions are chosen by their own stream, so they shift no run without any. */
+  constructor(random: Random, ofTransactions: Random) {
     this.#random = random;
     // Object keys keep their source order, so the draws are deterministic.
     for (const point of Object.keys(BUGGIFY_POINTS) as BuggifyPoint[]) {
-      const on = random.nextFloat() < ON_SHARE;
-      const chance = random.nextFloat() * CHANCE_MAX;
+      const stream = point.startsWith('transaction.') ? ofTransactions : random;
+      const on = stream.nextFloat() < ON_SHARE;
+      const chance = stream.nextFloat() * CHANCE_MAX;
       if (on) this.#chances.set(point, chance);
     }
   }

@@ -138,7 +138,7 @@ class Simulation {
     this.#guard = new RunGuard(this.#scheduler, this.#findings, host.takeDefects);
     this.#timeline = new Timeline(nowMs);
     this.#cluster = clusterOf(this.#scheduler, options);
-    this.#buggifier = new Buggifier(chanceOf(seed, 'buggify'));
+    this.#buggifier = new Buggifier(chanceOf(seed, 'buggify'), chanceOf(seed, 'steps'));
     const processes = this.#processes;
     const cluster = this.#cluster;
     const clocks = watchClocks(cluster, processes);

@@ -16,6 +16,9 @@ const RARE: readonly BuggifyPoint[] = [
   'hints.late-forget',
   // Reached only once per start. The seeded simulations cover it.
   'store.rebuilt-index',
+  // The simulator's bank workload covers these.
+  'transaction.late-step',
+  'transaction.repeated-step',
 ];
 
 describe('a cluster that takes a quarter of its buggify branches', () => {
