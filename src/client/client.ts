@@ -14,7 +14,6 @@ import type { NodeDetailView } from '../core/views/node-views.js';
 import type { OwnersQuery, OwnersView, RingView } from '../core/views/ring-views.js';
 import type { StatusQuery, StatusView } from '../core/views/status-views.js';
 import { formatAddress } from '../stdx/address.js';
-import { toHex } from '../stdx/bytes.js';
 import type { ClusterPin } from './cluster/cluster-pin.js';
 import type { NodeCalls, NodeEndpoint, NodeRequest } from './cluster/node-calls.js';
 import { Feed, type ChangesOptions } from './feed.js';
@@ -42,7 +41,6 @@ import {
   READ_OPTIONS,
   TRANSACT_OPTIONS,
   VALUE_OPTIONS,
-  WRITE_OPTIONS,
   type ClientOptions,
   type DeleteOptions,
   type GetOptions,

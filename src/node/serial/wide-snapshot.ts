@@ -19,7 +19,7 @@ import {
   type WideTransactions,
 } from './wide-transaction.js';
 
-export interface WideSnapshotParts extends Pick<ProposerParts, 'context'> {
+interface WideSnapshotParts extends Pick<ProposerParts, 'context'> {
   readonly step: RunStep;
   readonly transactions: WideTransactions;
   /** Reads keys of one partition. @throws KvError */

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { operationError } from '../../../src/cli/keys/operation-error.js';
 import { KvError } from '../../../src/core/errors.js';
-import { acknowledged, responseAsStore, ScriptedNodes } from './scripted-nodes.js';
+import { responseAsStore, ScriptedNodes } from './scripted-nodes.js';
 
 const conflict = new KvError('KV_CONDITION_FAILED', '"k" already exists');
 
