@@ -166,7 +166,7 @@ export const READ_OPTIONS = {
 
 export const GET_OPTIONS = { ...READ_OPTIONS, maxStaleMs: AGE };
 
-export const WRITE_OPTIONS = { ...READ_OPTIONS, ttlMs: NUMBER };
+const WRITE_OPTIONS = { ...READ_OPTIONS, ttlMs: NUMBER };
 
 export const VALUE_OPTIONS = { ...WRITE_OPTIONS, expiresAtMs: EXPIRY };
 

@@ -87,7 +87,7 @@ export type StepResult =
       readonly acks: readonly string[];
     }
   /** The anchor has the call's receipt. */
-  | { readonly kind: 'repeated'; readonly receipt: Receipt }
+  | { readonly kind: 'repeated'; readonly receipt: Receipt; readonly acks: readonly string[] }
   /** `passedMs` is the expiry that ended the attempt, or 0. */
   | { readonly kind: 'aborted'; readonly passedMs: number }
   | { readonly kind: 'ledger'; readonly ledger: Uint8Array | undefined }
@@ -128,7 +128,8 @@ export function stepResultBytes(result: StepResult): number {
   if ('report' in result) bytes += reportBytes(result.report);
   if ('receipt' in result) bytes += result.receipt.result.length;
   if ('ledger' in result) bytes += result.ledger?.length ?? 0;
-  if ('outcome' in result) bytes += outcomeBytes(result.outcome) + FIXED_BYTES * result.acks.length;
+  if ('outcome' in result) bytes += outcomeBytes(result.outcome);
+  if ('acks' in result) bytes += FIXED_BYTES * result.acks.length;
   if ('snapshot' in result && result.snapshot !== undefined)
     bytes += snapshotBytes(result.snapshot) + ITEM_BYTES * result.snapshot.entries.length;
   return bytes;

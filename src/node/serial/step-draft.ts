@@ -61,7 +61,7 @@ export class StepDraft {
     const receipt = part.call && draft.receiptOf(part.call.id);
     if (receipt !== undefined) {
       ledger.endTurn(part.turn);
-      return stepped({ kind: 'repeated', receipt });
+      return stepped({ kind: 'repeated', receipt, acks: [] });
     }
     const reads = keysReadIn(part);
     const keys = reads.concat(part.writes.map(({ key }) => key));
@@ -96,7 +96,7 @@ export class StepDraft {
     if (repeat !== undefined) {
       ledger.endTurn(part.turn);
       this.abort(attempt, issued);
-      return stepped({ kind: 'repeated', receipt: repeat });
+      return stepped({ kind: 'repeated', receipt: repeat, acks: [] });
     }
     const reads = keysReadIn(part);
     const by = ledger.blockerOf({ reads, writes: part.writes, id: part.call?.id });

@@ -123,7 +123,7 @@ export class WideTransactions {
       write: writes.length > 0 || isUserId(id) ? write : undefined,
       ...task,
     });
-    if (end.kind === 'repeated') return { effect: repeatOf(write, end.receipt), acks: [] };
+    if (end.kind === 'repeated') return { effect: repeatOf(write, end.receipt), acks: end.acks };
     const { result } = resultOf(end.receipt, call);
     const { version } = end.receipt;
     const untilMs = (run.fromMs ?? this.#parts.context.expiry.latestMs()) + SERIAL_LIMITS.userIdMs;

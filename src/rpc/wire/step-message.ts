@@ -120,6 +120,7 @@ function readCall(fields: FieldReader): Call | undefined {
 
 export function writeStepResult(fields: FieldWriter, result: StepResult): FieldWriter {
   const snapshot = (one: PartitionSnapshot): FieldWriter => fields.bytes(encodeSnapshot(one));
+  const name = (one: string): FieldWriter => fields.bytes(utf8Encode(one));
   fields.u8(RESULT_KINDS.indexOf(result.kind));
   switch (result.kind) {
     case 'held':
@@ -129,9 +130,9 @@ export function writeStepResult(fields: FieldWriter, result: StepResult): FieldW
       return writeReceipt(fields.bytes(result.receipt.id), result.receipt)
         .optional(result.outcome, (one) => writeOutcome(fields, one))
         .optional(result.snapshot, snapshot)
-        .list(result.acks, (name) => fields.bytes(utf8Encode(name)));
+        .list(result.acks, name);
     case 'repeated':
-      return writeReceipt(fields.bytes(result.receipt.id), result.receipt);
+      return writeReceipt(fields.bytes(result.receipt.id), result.receipt).list(result.acks, name);
     case 'aborted':
       return fields.u48(result.passedMs);
     case 'ledger':
@@ -144,6 +145,7 @@ export function writeStepResult(fields: FieldWriter, result: StepResult): FieldW
 /** @throws MalformedFields, BadFrame */
 export function readStepResult(fields: FieldReader): StepResult {
   const snapshot = (): PartitionSnapshot => decodeSnapshot(fields.bytes());
+  const name = (): string => utf8Decode(fields.bytes());
   const kind = RESULT_KINDS[fields.u8()];
   if (kind === undefined) throw new MalformedFields('an unknown result of a step');
   switch (kind) {
@@ -160,10 +162,10 @@ export function readStepResult(fields: FieldReader): StepResult {
         receipt: readReceipt(fields, fields.bytes()),
         outcome: fields.optional(() => readOutcome(fields)),
         snapshot: fields.optional(snapshot),
-        acks: fields.list(() => utf8Decode(fields.bytes())),
+        acks: fields.list(name),
       };
     case 'repeated':
-      return { kind, receipt: readReceipt(fields, fields.bytes()) };
+      return { kind, receipt: readReceipt(fields, fields.bytes()), acks: fields.list(name) };
     case 'aborted':
       return { kind, passedMs: fields.u48() };
     case 'ledger':

@@ -301,6 +301,7 @@ describe('a late or repeated step', () => {
       Promise.all([stage.send(request, 'n1'), stage.send(request, 'n2')]),
     );
     expect(both).toMatchObject([{ sums: [-1n, 1n] }, { sums: [-1n, 1n] }]);
+    for (const one of both) expect(one).toHaveProperty('acks.1');
     // Neither has waited until the other's intent was overdue.
     expect(stage.cluster.scheduler.nowMs() - startMs).toBeLessThan(200);
     expect(await stage.read('a', 'b')).toEqual(['-1', '1']);

@@ -99,7 +99,7 @@ const STEPS = [
 const STEP_RESULTS = [
   { kind: 'held', version, report, snapshot },
   { kind: 'ended', receipt, outcome, snapshot, acks: ['n1'] },
-  { kind: 'repeated', receipt },
+  { kind: 'repeated', receipt, acks: ['n1'] },
   { kind: 'aborted', passedMs: 3 },
   { kind: 'ledger', ledger },
   { kind: 'done' },
