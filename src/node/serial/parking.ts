@@ -10,7 +10,7 @@ import { isTurnOf } from './ledger-draft.js';
 import type { Place, Resolver } from './resolver.js';
 
 /** A command in a proposer's queue. */
-export interface Parkable {
+interface Parkable {
   readonly submission: { readonly command: Command };
   readonly sinceMs: number;
 }

@@ -115,5 +115,5 @@ function resultOf({ effect, round }: CompletedCommand): StepResult | KvError {
   if (effect.kind === 'refused') return effect.error;
   assert(effect.kind === 'stepped', 'a step has the effect of a step');
   const { result } = effect;
-  return result.kind === 'ended' ? { ...result, acks: round.acks() } : result;
+  return 'acks' in result ? { ...result, acks: round.acks() } : result;
 }

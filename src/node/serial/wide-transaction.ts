@@ -140,6 +140,8 @@ export class WideTransactions {
     const { clock, hlc, expiry } = this.#parts.context;
     const decider = this.#deciderOf(job);
     let holdMs = SERIAL_LIMITS.holdMs + SERIAL_LIMITS.holdMsPerPartition * job.shares.length;
+    // A client's retry or hedge must not start again with a time that has proved too short.
+    holdMs = Math.max(holdMs, hlc.read().ms - job.age.ms);
     for (let passedMs = 0; ; holdMs *= 2) {
       const leftMs = job.deadlineMs - clock.monotonicMs();
       const run: Run = {
