@@ -2,7 +2,7 @@ import { isByNode } from '../../core/backup/restore-state.js';
 import { expected, KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { DataReply, DataRequest } from '../../core/messages.js';
-import { tokenOf } from '../../core/ring/token.js';
+import { partitionOf, tokenOf } from '../../core/ring/token.js';
 import { encodeDataKey } from '../../core/version/data-key.js';
 import { compareHeads } from '../../core/version/reconcile.js';
 import { isSetRecord, versionOfRecord } from '../../core/version/record-codec.js';
@@ -79,13 +79,22 @@ export class CorruptHealer {
     const found = this.#context.metadata
       .current()
       ?.metadata.namespaces.find(({ name }) => name === namespace);
-    if (found?.mode === 'serial' && this.#parts.serial !== undefined) {
-      this.#parts.serial().readRecord({ namespace: found.id, key, deadlineMs }, (result) => {
-        this.#replace(copy, deadlineMs, result);
-      });
+    const serial = found?.mode === 'serial' ? this.#parts.serial?.() : undefined;
+    if (found === undefined || serial === undefined) {
+      this.#read(copy, deadlineMs, [nodeId]);
       return;
     }
-    this.#read(copy, deadlineMs, [nodeId]);
+    serial.readRecord({ namespace: found.id, key, deadlineMs }, (result) => {
+      if (!(result instanceof KvError) || result.code !== 'KV_CORRUPT') {
+        this.#replace(copy, deadlineMs, result);
+        return;
+      }
+      // No quorum of voters is intact. After a settle, each decision is stored like a `local-quorum` write.
+      void serial.settle(found.id, partitionOf(key)).then(
+        () => this.#read(copy, deadlineMs, [nodeId]),
+        (error: unknown) => this.#replace(copy, deadlineMs, expected(error)),
+      );
+    });
   }
 
   /** Reads from the replicas that are not in `exclude`. Counts corrupt records but does not heal them. */

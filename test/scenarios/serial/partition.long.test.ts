@@ -169,6 +169,19 @@ describe('a serial partition', () => {
     expect(disk.valueOf(SHARD_FOLDER, keys[0]!)).toEqual(intact);
   });
 
+  it('heals a corrupt record on one of two voters, with the help of another data centre', async () => {
+    const stage = await SerialCluster.open({ replication: { dc1: 2, dc2: 2 }, home: 'dc1' });
+    await stage.call(A, ADD);
+    await stage.run(stage.drain(A));
+    const { disk } = stage.machine(A);
+    corrupt(stage, A, disk.keys(SHARD_FOLDER, DATA_KEYS));
+    await stage.start(A);
+    await stage.scheduler.advance(1_500);
+    await stage.call(A, GET);
+    await stage.scheduler.advance(1_000);
+    expect(await stage.call(A, GET)).toMatchObject({ value: '1' });
+  });
+
   it('recovers a lost disk with two replicas, and decides nothing meanwhile', async () => {
     const stage = await SerialCluster.open({ replication: { dc1: 2 } });
     stage.steer(X, via(A, B, C));
