@@ -1,11 +1,17 @@
 import { murmur3_x86_32 } from '../../stdx/murmur3.js';
-import { isWrite, payloadBytes, type ClientRequest } from '../operations.js';
-import { hasHashTag, type Token } from '../ring/token.js';
+import {
+  isWide,
+  isWrite,
+  payloadBytes,
+  type ClientRequest,
+  type TransactRequest,
+} from '../operations.js';
+import { hasHashTag, tokenOf, type Token } from '../ring/token.js';
 import { FrequentKeys } from './frequent-keys.js';
 import { HOT_LIMITS } from './hot-limits.js';
 import type { KeyHeat } from './key-heat.js';
 
-/** An operation to count. A transaction counts for its first key and its hash tag. */
+/** An operation to count. A transaction counts for its first key, and once in each other partition that it writes. */
 export interface CountedOperation {
   readonly request: ClientRequest;
   /** The token of the request's key. */
@@ -14,6 +20,10 @@ export interface CountedOperation {
   readonly startMs: number;
   /** Another node received the request from its client, and counted it too. */
   readonly isForwarded: boolean;
+}
+
+interface CountedKey extends Pick<CountedOperation, 'token' | 'isForwarded'> {
+  readonly request: Pick<ClientRequest, 'namespace' | 'key'>;
 }
 
 /** A window that has ended. Read the heats' `counts` during the callback: they are reset after it. */
@@ -47,15 +57,20 @@ export class HotSketch {
     this.advance(operation.startMs);
     if (!isForwarded) this.#operations++;
     const heat = this.#add(operation, 1 + loadOf(payloadBytes(request)));
-    if (heat === undefined) return undefined;
     const changes = request.kind === 'transact' ? request.writes.length > 0 : isWrite(request);
-    for (let one: KeyHeat | undefined = heat; one !== undefined; one = one.tag) {
-      const { counts } = one;
-      if (isForwarded) counts.forwardedReads += changes ? 0 : 1;
-      else if (changes) counts.writes++;
-      else counts.reads++;
-    }
+    tally(heat, changes, isForwarded);
+    if (request.kind === 'transact' && isWide(request)) this.#countOthers(request, isForwarded);
     return heat;
+  }
+
+  #countOthers({ namespace, key: first, writes }: TransactRequest, isForwarded: boolean): void {
+    const counted = new Set([tokenOf(first)]);
+    for (const { key } of writes) {
+      const token = tokenOf(key);
+      if (counted.has(token)) continue;
+      counted.add(token);
+      tally(this.#add({ request: { namespace, key }, token, isForwarded }, 1), true, isForwarded);
+    }
   }
 
   /** Adds the size of the value that a counted read returned. */
@@ -81,7 +96,7 @@ export class HotSketch {
     this.#endMs = (Math.floor(nowMs / windowMs) + 1) * windowMs;
   }
 
-  #add({ request, token, isForwarded }: CountedOperation, load: number): KeyHeat | undefined {
+  #add({ request, token, isForwarded }: CountedKey, load: number): KeyHeat | undefined {
     if (!hasHashTag(request.key)) {
       const untagged = this.#keys.add(request, token, load);
       untagged?.addLoad(load, isForwarded);
@@ -96,6 +111,15 @@ export class HotSketch {
     heat.tag = tag;
     heat.addLoad(load, isForwarded);
     return heat;
+  }
+}
+
+function tally(heat: KeyHeat | undefined, changes: boolean, isForwarded: boolean): void {
+  for (let one = heat; one !== undefined; one = one.tag) {
+    const { counts } = one;
+    if (isForwarded) counts.forwardedReads += changes ? 0 : 1;
+    else if (changes) counts.writes++;
+    else counts.reads++;
   }
 }
 

@@ -22,6 +22,26 @@ function repeat(
 }
 
 describe('the sketch of hot keys', () => {
+  it('counts a transaction once for each partition that it writes', () => {
+    let seen: string[] = [];
+    const sketch = new HotSketch(({ keys, tags, operations }) => {
+      const named = [...keys, ...tags].map(
+        ({ bytes, counts }) => `${utf8Decode(bytes)} ${Math.round(counts.writes / 100)}`,
+      );
+      seen = [...named, `${operations} operations`];
+    });
+    for (let i = 0; i < 500; i++) {
+      const payer = get(`payer-${i}`, 0);
+      const writes = [`payer-${i}`, '{shop}:balance', `{shop}:entry-${i}`].map(
+        (name) => ({ kind: 'delete', key: utf8Encode(name) }) as const,
+      );
+      const transaction = { conditions: [], writes, id: undefined, version: undefined };
+      sketch.count({ ...payer, request: { ...payer.request, ...transaction, kind: 'transact' } });
+    }
+    sketch.advance(1_000);
+    expect(seen).toEqual(['{shop}:balance 5', 'shop 5', '500 operations']);
+  });
+
   it('never overcounts and stays within its error bound, even when hashes collide', () => {
     const shape = fc.record({
       seed: fc.nat(),
