@@ -44,11 +44,13 @@ export const LIMITS = {
    */
   frameFields: 16_384,
   /**
-   * Fields of a request on the client port, nested ones included. A transaction of 500 keys fits.
-   * The second limit is for methods that only operators or admins may call, such as a restore's batch.
+   * Fields of a request on the client port, nested ones included. The second limit is for methods
+   * that only operators or admins may call, such as a restore's batch. The largest transaction fits
+   * the third, which needs a login.
    */
   requestFields: 4_096,
   operatorRequestFields: 16_384,
+  transactionFields: 131_072,
   /** gRPC's own receive limit, kept at its default. */
   grpcReceiveBytes: 4 * 1024 * 1024,
   /** Receive limit for admin responses, some of which have a row per member or range. */

@@ -28,7 +28,8 @@ export class EncodedRequest {
     const needsRole = rule === 'change-cluster' || rule === 'administer';
     if (needsRole && !isSmall(this.#bytes) && authorize(caller, rule) !== undefined)
       return undefined;
-    const fields = needsRole ? LIMITS.operatorRequestFields : LIMITS.requestFields;
+    let fields: number = needsRole ? LIMITS.operatorRequestFields : LIMITS.requestFields;
+    if (name === 'Transact' && caller.isAccepted()) fields = LIMITS.transactionFields;
     try {
       return decodeWithin(fields, this.#bytes, this.#deserialize);
     } catch (cause) {

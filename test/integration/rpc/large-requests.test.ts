@@ -3,8 +3,9 @@ import { Client, credentials, status, type ServiceError } from '@grpc/grpc-js';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { badUsage } from '../../../src/core/errors.js';
 import { Caller } from '../../../src/core/security/caller.js';
+import { TRANSACTION_KEYS_MAX } from '../../../src/core/transaction.js';
 import { AdminService, ForwardRequest } from '../../../src/generated/kv/v1/admin.js';
-import { KvService } from '../../../src/generated/kv/v1/kv.js';
+import { Condition, KvService, Write } from '../../../src/generated/kv/v1/kv.js';
 import { LoginsService } from '../../../src/generated/kv/v1/logins.js';
 import { RestoreService } from '../../../src/generated/kv/v1/restore.js';
 import { UsersService } from '../../../src/generated/kv/v1/users.js';
@@ -66,6 +67,31 @@ it('the largest batch of a restore is within the bound', async () => {
   const { path, requestSerialize } = RestoreService.loadRecords;
   const batch = { clusterId: 'c1', namespaceId: 1, version: Buffer.alloc(16, 1), records };
   expect(await send(path, requestSerialize(batch))).toBeNull();
+});
+
+it('the largest transaction is within the bound, but only for a caller who has logged in', () => {
+  const key = Buffer.from('k');
+  const condition = { key, kind: 'version', version: Buffer.alloc(16, 1), originUntilMs: 1 };
+  const write = { key, kind: 'add', amount: '1', ttlMs: 1, strict: true, originMs: 1 };
+  const { requestSerialize, requestDeserialize } = KvService.transact;
+  const empty = requestDeserialize(field(2));
+  const conditions = Array.from({ length: TRANSACTION_KEYS_MAX }, () => ({
+    ...Condition.decode(Buffer.alloc(0)),
+    ...condition,
+  }));
+  const writes = conditions.map(() => ({ ...Write.decode(Buffer.alloc(0)), ...write }));
+  const bytes = requestSerialize({ ...empty, transaction: { conditions, writes } });
+  const request = new EncodedRequest(bytes, requestDeserialize);
+  const callerWho = (isAccepted: boolean): Caller => {
+    const caller = new Caller({ kind: 'failed', error: badUsage('no') }, 'a:1', vi.fn());
+    vi.spyOn(caller, 'isAccepted').mockReturnValue(isAccepted);
+    return caller;
+  };
+  expect(request.decodeFor(callerWho(true), 'write', 'Transact')).toHaveProperty(
+    'transaction.writes.length',
+    TRANSACTION_KEYS_MAX,
+  );
+  expect(() => request.decodeFor(callerWho(false), 'write', 'Transact')).toThrow('4096 fields');
 });
 
 it('a large request is not decoded for a caller who lacks the role', () => {
