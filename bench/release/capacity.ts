@@ -17,7 +17,7 @@ import {
 import { factors, heldShares, loadOf } from './one-node.js';
 import { finished, NotMeasured, rowsWith, rowWith, type Results } from './results.js';
 
-/** The worked example of docs/operating/capacity.md, counted over all replicas. */
+/** The worked example of docs/reference/capacity.md, counted over all replicas. */
 const EXAMPLE = { bytes: 3e15, records: 3e11, writes: 300_000, reads: 1_000_000 };
 /** One of the 300 machines of the design. */
 const MACHINE = { bytes: 1e13, records: 1e9 };
@@ -132,7 +132,7 @@ function nodes(results: Results): string {
   const files = EXAMPLE.bytes / members / SEGMENT_BYTES + TABLES;
   const descriptors = 1_000 * Math.ceil((files + 8 * members) / 1_000);
   return paragraphs(
-    `At [one node's rate](#common-sizes), that load needs ${count(needed)} nodes. Spread evenly, each machine runs ${count(perMachine)}, on ${count(2 * perMachine)} cores.
+    `At [one node's rate](../operating/capacity.md#common-sizes), that load needs ${count(needed)} nodes. Spread evenly, each machine runs ${count(perMachine)}, on ${count(2 * perMachine)} cores.
 Each of those ${count(members)} nodes needs ${count(memoryGB)} GB of memory and ${count(descriptors)} descriptors (C).`,
     members > NODES_MAX
       ? `**A ring holds only ${count(NODES_MAX)} nodes, so this load needs faster cores.**`
@@ -142,7 +142,6 @@ Each of those ${count(members)} nodes needs ${count(memoryGB)} GB of memory and 
 }
 
 const TIME_HEADINGS = 'Task | Rate of a node (M) | One node a machine | Four nodes a machine';
-const DETAILS = '../internals/benchmarking.md';
 
 function timeRow(task: string, rate: string, seconds: number): readonly string[] {
   return [task, rate, duration(seconds), duration(seconds / 4)];
@@ -159,31 +158,27 @@ function times(results: Results): string {
     .filter(({ name }) => name === 'join');
   const loaded = joins.map(({ report }) => {
     const rate = number(report.workMBPerSecond);
-    const link = `[${rounded(rate)} MB/s](../benchmarks.md#during-other-work)`;
+    const link = `[${rounded(rate)} MB/s](benchmarks.md#during-other-work)`;
     return timeRow('The same, under the design load', link, MACHINE.bytes / 1e6 / rate);
   });
   const removal = REMOVAL_BYTES.map((bytes) => duration(bytes / moved)).join(' to ');
   return paragraphs(
     table(TIME_HEADINGS, [
-      timeRow(
-        'Join or replace a machine',
-        `[${rounded(moved / 1e6)} MB/s](${DETAILS}#moving-data)`,
-        MACHINE.bytes / moved,
-      ),
+      timeRow('Join or replace a machine', `${rounded(moved / 1e6)} MB/s`, MACHINE.bytes / moved),
       ...loaded,
       timeRow(
         'Restore by node, on one core',
-        `[${secondsPerGB} CPU seconds a GB](${DETAILS}#backup-and-restore)`,
+        `${secondsPerGB} CPU seconds a GB`,
         (secondsPerGB * MACHINE.bytes) / 1e9,
       ),
       timeRow(
         '`kv restore` from a directory',
-        `[${count(restored)} records a second](${DETAILS}#backup-and-restore)`,
+        `${count(restored)} records a second`,
         MACHINE.records / restored,
       ),
     ]),
     builds([refill, restore, ...joins.map(({ run }) => run)]),
-    `With [three racks](../reference/capacity.md#racks-and-vnodes), removing a dead machine with four nodes takes ${removal}.`,
+    `With [three racks](#racks-and-vnodes), removing a dead machine with four nodes takes ${removal}.`,
   );
 }
 

@@ -53,7 +53,7 @@ export function goals(results: Results): string {
     ],
     [
       '100,000 writes and 500,000 reads a second on 1 PB',
-      `Not run. The disk space alone would need [${count(MACHINES)} machines](docs/operating/capacity.md#a-petabyte)`,
+      `Not run. The disk space alone would need [${count(MACHINES)} machines](docs/reference/capacity.md#a-petabyte)`,
       NOT_SHOWN,
     ],
   ];
@@ -87,7 +87,7 @@ export function summary(results: Results): string {
     ],
     ['[Availability during faults](#availability)', availability.tally],
     [
-      '[Time until an expired key is gone](#keys-that-expire)',
+      '[Time until an expired key is gone](reference/benchmarks.md#keys-that-expire)',
       purges.length > 0 &&
         `${isPurged ? 'At most' : 'Over'} ${count(purgeSeconds)} s, with a short hint window`,
     ],

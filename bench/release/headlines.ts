@@ -50,7 +50,7 @@ function availability(results: Results): string {
   );
   return paragraphs(
     `**${tally}**, which ${isMet ? 'meets' : 'misses'} the target. The slowest took ${count(slowestMs)} ms.
-Of ${count(total.keys)} keys, ${count(total.wrongKeys)} broke a [consistency rule](internals/scenarios.md#rules), and ${count(total.undecidedKeys)} could not be checked. Copies made from the [change feed](coding/changes.md) differed in ${count(differing)} keys.`,
+Of ${count(total.keys)} keys, ${count(total.wrongKeys)} broke a [guarantee](coding/consistency.md#guarantees), and ${count(total.undecidedKeys)} could not be checked. Copies made from the [change feed](coding/changes.md) differed in ${count(differing)} keys.`,
     number(total.failedInPlanned) > 0 &&
       `**Planned work, in which no call should fail, had ${count(total.failedInPlanned)} of these failures.**`,
     ...notRun.map((name) => `**The run had no \`${name}\`.**`),

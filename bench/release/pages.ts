@@ -14,6 +14,7 @@ export const PAGES = [
   'README.md',
   'docs/benchmarks.md',
   'docs/operating/capacity.md',
+  'docs/reference/benchmarks.md',
   'docs/reference/capacity.md',
   'docs/internals/benchmarking.md',
   PLOT,
