@@ -8,7 +8,10 @@ import { BootedCluster, withLittleUpkeep } from '../../support/cluster/booted-cl
 const WHERE = { namespace: NAMESPACE };
 
 async function threeNodes() {
-  const cluster = await BootedCluster.of(3, 5, withLittleUpkeep);
+  const cluster = await BootedCluster.of(3, 5, (one) => {
+    withLittleUpkeep(one);
+    one.finishUpgrade();
+  });
   await createNamespace(cluster);
   const { client: kv } = cluster.client('c');
   /** Runs a transaction, and returns its number of attempts. */

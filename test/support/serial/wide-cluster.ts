@@ -68,10 +68,13 @@ type Interceptor = (
 
 /** Three nodes with a serial namespace, in which a test delays, repeats or loses the steps of transactions. */
 export async function wideCluster(
-  prepare: Parameters<typeof BootedCluster.of>[2] = withLittleUpkeep,
+  prepare: NonNullable<Parameters<typeof BootedCluster.of>[2]> = withLittleUpkeep,
   spec: Partial<NamespaceSpec> = {},
 ) {
-  const cluster = await BootedCluster.of(3, 5, prepare);
+  const cluster = await BootedCluster.of(3, 5, (one) => {
+    one.finishUpgrade();
+    prepare(one);
+  });
   await createNamespace(cluster, spec);
   await cluster.run(cluster.at('n1').node.metadata.open(5_000));
   await cluster.scheduler.advance(100);
