@@ -27,6 +27,8 @@ export interface ScanOptions extends Omit<ReadOptions, 'trace'> {
   readonly from?: BytesLike | undefined;
   /** The key before which that range ends. */
   readonly to?: BytesLike | undefined;
+  /** Returns the same keys in descending order. Needs a hash tag. */
+  readonly reverse?: boolean | undefined;
   /** Only keys last written less than this long before the scan began. */
   readonly newerThanMs?: number | undefined;
   /** Only keys last written at least this long before the scan began. */
@@ -39,7 +41,7 @@ export interface ScanOptions extends Omit<ReadOptions, 'trace'> {
   readonly pageSize?: number | undefined;
   /** Fails before the first key, unless the whole scan is a snapshot. Needs a hash tag and `serial` mode. */
   readonly snapshot?: boolean | undefined;
-  /** Continues an earlier scan, which must have had the same namespace and filters. */
+  /** Continues an earlier scan, which must have had the same namespace, filters and direction. */
   readonly cursor?: string | undefined;
 }
 
@@ -71,6 +73,7 @@ const SCAN_OPTIONS = {
   to: bytesOf,
   newerThanMs: AGE,
   olderThanMs: AGE,
+  reverse: FLAG,
   keysOnly: FLAG,
   snapshot: FLAG,
   limit: check('a whole number, 0 or more', (given) => isWhole(given) && atLeast(0, given)),
@@ -220,6 +223,7 @@ function requestOf(options: ScanOptions, defaults: PageSource['options']): ScanR
       tag: bytes('tag'),
       from: bytes('from'),
       to: bytes('to'),
+      reverse: options.reverse === true ? true : undefined,
       newerThanMs: age(options.newerThanMs),
       olderThanMs: age(options.olderThanMs),
     }),

@@ -24,7 +24,7 @@ const NO_SNAPSHOT =
 export default class Scan extends ClientCommand {
   static override readonly summary = 'list or count keys';
 
-  static override readonly description = `Keys come in token order, which looks random. Keys with the same {hash tag} come in key order, and --from and --to select a range of them. A scan without a hash tag examines the whole namespace, even with a prefix.
+  static override readonly description = `Keys come in token order, which looks random. Keys with the same {hash tag} come in key order: --from and --to select a range of them, and --reverse starts at its end. A scan without a hash tag examines the whole namespace, even with a prefix.
 
 A terminal gets a table with shortened values. A pipe gets one line per value: the key, a tab and the value. Binary is shown as 0x and hex, and a value with control characters as a JSON string. -o wide adds sizes and times. For exact bytes, use -o ndjson.
 
@@ -37,6 +37,7 @@ A scan that stops early prints a cursor from which to continue. --timeout applie
     '<%= config.bin %> <%= command.id %> -n orders --count',
     '<%= config.bin %> <%= command.id %> session: --older-than 30d --keys',
     "<%= config.bin %> <%= command.id %> --from '{user:7}:2026-01' --to '{user:7}:2026-04'",
+    '<%= config.bin %> <%= command.id %> --tag user:7 --reverse --limit 50',
     '<%= config.bin %> <%= command.id %> --tag user:7 -o ndjson',
   ];
 
@@ -50,8 +51,12 @@ A scan that stops early prints a cursor from which to continue. --timeout applie
     ...NAMESPACE_FLAG,
     ...KEY_FLAGS,
     tag: Flags.string({ helpValue: 'TAG', summary: 'only keys that contain {TAG}, in key order' }),
-    from: Flags.string({ helpValue: 'KEY', summary: 'start at this key; needs a hash tag' }),
-    to: Flags.string({ helpValue: 'KEY', summary: 'stop before this key; needs a hash tag' }),
+    from: Flags.string({
+      helpValue: 'KEY',
+      summary: 'only this key and higher ones; needs a hash tag',
+    }),
+    to: Flags.string({ helpValue: 'KEY', summary: 'only keys below this one; needs a hash tag' }),
+    reverse: Flags.boolean({ summary: 'list the highest key first; needs a hash tag' }),
     'newer-than': durationFlag({ summary: 'only keys last written less than this long ago' }),
     'older-than': durationFlag({ summary: 'only keys last written at least this long ago' }),
     keys: Flags.boolean({
@@ -68,7 +73,7 @@ A scan that stops early prints a cursor from which to continue. --timeout applie
     })(),
     cursor: Flags.string({
       helpValue: 'CURSOR',
-      summary: 'continue an earlier scan with the same filters',
+      summary: 'continue an earlier scan with the same filters and direction',
     }),
   };
 
@@ -168,6 +173,7 @@ function optionsOf(prefix: string | undefined, flags: ScanFlags): ScanOptions {
     tag: bytes(flags.tag),
     from: bytes(flags.from),
     to: bytes(flags.to),
+    reverse: flags.reverse,
     newerThanMs: flags['newer-than'],
     olderThanMs: flags['older-than'],
     keysOnly: flags.keys || flags.count,

@@ -10,6 +10,7 @@ export const FEATURES = {
   earlyPurge: { format: 11, title: 'the early purge' },
   oneRound: { format: 12, title: 'serial writes in one round' },
   transactions: { format: 12, title: 'transactions across hash tags' },
+  reverseScans: { format: 12, title: 'reverse scans' },
 } as const;
 
 /** The format to which `kv cluster upgrade --finish` raises a cluster. */

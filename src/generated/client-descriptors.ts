@@ -1261,11 +1261,13 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"limit","number":12,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"limit"},
             {"name":"max_pages","number":13,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"maxPages"},
             {"name":"from_token","number":15,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","oneofIndex":2,"jsonName":"fromToken","proto3Optional":true},
+            {"name":"reverse","number":16,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":3,"jsonName":"reverse","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_newer_than_ms"},
             {"name":"_older_than_ms"},
             {"name":"_from_token"},
+            {"name":"_reverse"},
           ],
         },
         {
@@ -1277,9 +1279,11 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"progress","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"progress"},
             {"name":"cluster_id","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"clusterId"},
             {"name":"is_snapshot","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":0,"jsonName":"isSnapshot","proto3Optional":true},
+            {"name":"reverse","number":7,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":1,"jsonName":"reverse","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_is_snapshot"},
+            {"name":"_reverse"},
           ],
         },
         {

@@ -15,12 +15,13 @@ export interface ScanCursor {
   readonly startedMs: number;
   /** How many slots the next page should ask for. It affects only speed. */
   readonly spanSlots: number;
-  /** The first position that has not been returned. */
+  readonly reverse?: boolean | undefined;
+  /** The first position that has not been returned. In reverse, the keys below it are left, or all if `key` is empty. */
   readonly token: number;
   readonly key: Uint8Array;
 }
 
-const FORMAT = 1;
+const FORMAT = { forwards: 1, reverse: 2 };
 const CHECKSUM = 4;
 const FIXED_BYTES = 23 + CHECKSUM;
 const MAX_CHARACTERS = 2 * (FIXED_BYTES + LIMITS.keyBytes + 1);
@@ -31,10 +32,12 @@ export function encodeCursor({
   filter,
   startedMs,
   spanSlots,
+  reverse,
   token,
   key,
 }: ScanCursor): string {
-  const fields = new FieldWriter().u8(FORMAT).u32(scope).u32(filter).u48(startedMs);
+  const format = reverse === true ? FORMAT.reverse : FORMAT.forwards;
+  const fields = new FieldWriter().u8(format).u32(scope).u32(filter).u48(startedMs);
   fields.u32(spanSlots).u32(token).raw(key);
   return toHex(fields.u32(crc32c(fields.view())).view());
 }
@@ -46,6 +49,7 @@ export function decodeCursor(text: string): ScanCursor {
     throw badUsage('the cursor is incomplete or damaged; pass it exactly as the scan returned it');
   const fields = new FieldReader(bytes.subarray(1, -CHECKSUM));
   return {
+    reverse: bytes[0] === FORMAT.reverse,
     scope: fields.u32(),
     filter: fields.u32(),
     startedMs: fields.u48(),
@@ -57,10 +61,11 @@ export function decodeCursor(text: string): ScanCursor {
 
 /** Returns the cursor of the same scan that continues after `key`. */
 export function cursorAfter(cursor: string, key: Uint8Array): string {
+  const decoded = decodeCursor(cursor);
   return encodeCursor({
-    ...decodeCursor(cursor),
+    ...decoded,
     token: tokenOf(key),
-    key: concatBytes(key, Uint8Array.of(0)),
+    key: decoded.reverse === true ? key : concatBytes(key, Uint8Array.of(0)),
   });
 }
 
@@ -83,7 +88,7 @@ export function filterChecksum({
 }
 
 function isIntact(bytes: Uint8Array): boolean {
-  if (bytes.length < FIXED_BYTES || bytes[0] !== FORMAT) return false;
+  if (bytes.length < FIXED_BYTES || !Object.values(FORMAT).includes(bytes[0]!)) return false;
   const end = bytes.length - CHECKSUM;
   return readU32be(bytes, end) === crc32c(bytes, 0, end);
 }

@@ -12,7 +12,7 @@ const CLOSE_BRACE = 0x7d;
  * @throws KvError KV_USAGE
  */
 export function checkedFilter(filter: ScanFilter): ScanFilter {
-  const { prefix, from, to, newerThanMs, olderThanMs } = filter;
+  const { prefix, from, to, newerThanMs, olderThanMs, reverse } = filter;
   for (const name of ['prefix', 'tag', 'from', 'to'] as const)
     if (filter[name].length > LIMITS.keyBytes)
       throw badUsage(
@@ -23,13 +23,17 @@ export function checkedFilter(filter: ScanFilter): ScanFilter {
     throw badUsage(
       '"from" and "to" need a hash tag, because only keys with the same {tag} are stored in order; name the tag, or filter by prefix',
     );
+  if (tag.length === 0 && reverse === true)
+    throw badUsage(
+      'a reverse scan needs a hash tag, because only keys with the same {tag} are stored in order; name the tag',
+    );
   if (to.length > 0 && compareBytes(from, to) > 0)
     throw badUsage(
       `the range starts at ${quoteBytes(from)}, after its end ${quoteBytes(to)}; swap "from" and "to"`,
     );
   if (newerThanMs !== undefined && olderThanMs !== undefined && newerThanMs <= olderThanMs)
     throw badUsage('no key can match both ages; "newer than" must be longer than "older than"');
-  return { prefix, tag, from, to, newerThanMs, olderThanMs };
+  return { prefix, tag, from, to, newerThanMs, olderThanMs, reverse };
 }
 
 /** Whether a key has the prefix and the tag. Different tags can share a token. */

@@ -14,6 +14,8 @@ export interface ScanFilter {
   /** Ages count back from the first page of the scan. */
   readonly newerThanMs?: number | undefined;
   readonly olderThanMs?: number | undefined;
+  /** Returns the same keys in descending order. It needs a hash tag. */
+  readonly reverse?: boolean | undefined;
 }
 
 /** A client's request for one page. */
@@ -55,13 +57,15 @@ export interface ScanResult {
   readonly progress: number;
   /** Only for a hash tag in a serial namespace: whether this page is the whole scan, and so a snapshot. */
   readonly isSnapshot?: boolean | undefined;
+  /** Confirms a reverse scan. A server that does not know the option ignores it. */
+  readonly reverse?: boolean | undefined;
   readonly clusterId: string;
 }
 
 /** Asks a replica for the leading records that lie both in the runs and in [gte, lt). */
-export interface PageRequestBody extends Pick<ScanFilter, 'prefix' | 'tag'> {
+export interface PageRequestBody extends Pick<ScanFilter, 'prefix' | 'tag' | 'reverse'> {
   readonly kind: 'page';
-  /** Ascending. */
+  /** Ascending. A reverse scan has only one. */
   readonly runs: readonly SlotRun[];
   /** Data keys. */
   readonly gte: Uint8Array;
@@ -96,7 +100,7 @@ export interface PagedCopy {
   readonly length: number;
 }
 
-/** A replica's page. It holds every matching record below `until`. */
+/** A replica's page. It holds every matching record before `until`, in the scan's order. */
 export interface PageReply {
   readonly kind: 'paged';
   readonly copies: readonly PagedCopy[];

@@ -47,7 +47,7 @@ export interface AcceptorState {
 }
 
 /** The keys of a partition that a scan reads: those with the prefix, and a data key in [gte, lt). */
-export interface PartitionRange extends Pick<PageRequestBody, 'gte' | 'lt' | 'prefix'> {
+export interface PartitionRange extends Pick<PageRequestBody, 'gte' | 'lt' | 'reverse' | 'prefix'> {
   readonly wantsValues: boolean;
 }
 

@@ -8,9 +8,10 @@ import { effectiveView, expiredFormerly } from '../../core/version/expiry.js';
 import { compareHeads } from '../../core/version/reconcile.js';
 import { isSetRecord, valueBytesOf } from '../../core/version/record-codec.js';
 import type { RecordHead, StoredRecord } from '../../core/version/record.js';
-import { compareBytes, readU32be } from '../../stdx/bytes.js';
+import { readU32be } from '../../stdx/bytes.js';
 import { decodeHead } from '../../store/api/access.js';
-import { isBelow, lower } from './scan-range.js';
+import { orderOf, type ScanOrder } from './scan-order.js';
+import type { DataRange } from './scan-range.js';
 
 /** A key's record, or only its head. */
 export interface Copy {
@@ -18,7 +19,7 @@ export interface Copy {
   readonly record: StoredRecord | RecordHead;
 }
 
-/** The winning record of every matching key below `until`. */
+/** The winning record of every matching key before `until`, in the scan's order. */
 export interface Page extends Pick<PageReply, 'until' | 'restMs' | 'clockMs'> {
   readonly copies: readonly Copy[];
 }
@@ -35,32 +36,35 @@ const NO_VALUE = new Uint8Array(0);
  * Merges the replies of replicas. The page ends where the shortest ends: beyond that, a replica may
  * hold a tombstone that it has not sent. @throws KvError KV_CORRUPT
  */
-export function pageOf(replies: readonly PageReply[], lt: Uint8Array): Page {
-  const extent = extentOf(replies, lt);
-  const copies = replies.map((reply) => copiesOf(reply, extent.until)).reduce(mergeCopies, []);
-  return { copies, ...extent };
+export function pageOf(replies: readonly PageReply[], range: DataRange): Page {
+  const order = orderOf(range);
+  const extent = extentOf(replies, range);
+  const lists = replies.map((reply) => copiesOf(reply, extent.until, order));
+  return { copies: mergeCopies(lists, order), ...extent };
 }
 
 /** Returns all that the replies say of their page, except its records. */
-export function extentOf(replies: readonly PageReply[], lt: Uint8Array): Omit<Page, 'copies'> {
+export function extentOf(replies: readonly PageReply[], range: DataRange): Omit<Page, 'copies'> {
   return {
-    until: coveredBy(replies, lt),
+    until: coveredBy(replies, range),
     restMs: Math.max(0, ...replies.map(({ restMs }) => restMs)),
     clockMs: Math.max(0, ...replies.map(({ clockMs }) => clockMs)),
   };
 }
 
-/** Returns the key below which every part is complete, and at most `lt`. */
-export function coveredBy(parts: readonly Pick<Page, 'until'>[], lt: Uint8Array): Uint8Array {
-  return parts.map(({ until }) => until).reduce(lower, lt);
+/** Returns the bound up to which every part is complete, and at most the range's end. */
+export function coveredBy(parts: readonly Pick<Page, 'until'>[], range: DataRange): Uint8Array {
+  const order = orderOf(range);
+  return parts.map(({ until }) => until).reduce(order.earlier, order.endOf(range));
 }
 
-/** Verifies and decodes a reply's records below `until`. @throws KvError KV_CORRUPT */
+/** Verifies and decodes a reply's records before `until`. @throws KvError KV_CORRUPT */
 export function copiesOf(
   { copies }: Pick<PageReply, 'copies'>,
   until: Uint8Array,
+  order: ScanOrder,
 ): readonly Copy[] {
-  const count = copies.findLastIndex(({ dataKey }) => isBelow(dataKey, until)) + 1;
+  const count = copies.findLastIndex(({ dataKey }) => order.covers(until, dataKey)) + 1;
   return copies.slice(0, count).map((copy) => {
     const record = decodeHead(copy.dataKey, copy);
     if (typeof record === 'string')
@@ -69,13 +73,20 @@ export function copiesOf(
   });
 }
 
-/** Merges two sorted lists into one, with the winner of each key. Tombstones take part. */
-export function mergeCopies(left: readonly Copy[], right: readonly Copy[]): readonly Copy[] {
+/** Merges sorted lists into one, with the winner of each key. Tombstones take part. */
+export function mergeCopies(
+  lists: readonly (readonly Copy[])[],
+  order: ScanOrder,
+): readonly Copy[] {
+  return lists.reduce((left, right) => mergeTwo(left, right, order), []);
+}
+
+function mergeTwo(left: readonly Copy[], right: readonly Copy[], { compare }: ScanOrder): Copy[] {
   const merged: Copy[] = [];
   let l = 0;
   let r = 0;
   while (l < left.length && r < right.length) {
-    const order = compareBytes(left[l]!.dataKey, right[r]!.dataKey);
+    const order = compare(left[l]!.dataKey, right[r]!.dataKey);
     if (order === 0) merged.push(winnerOf(left[l++]!, right[r++]!));
     else merged.push(order < 0 ? left[l++]! : right[r++]!);
   }

@@ -21,7 +21,8 @@ import {
   type Store,
 } from '../../store/api/access.js';
 import { HEAD_BYTES, headOf } from '../../store/api/format.js';
-import { higher, intersect, isBelow, lower, type DataRange } from './scan-range.js';
+import { orderOf, upTo, type ScanOrder } from './scan-order.js';
+import { intersect, isBelow, type DataRange } from './scan-range.js';
 
 export interface PageReadParts {
   readonly store: Pick<Store, 'scanHeads' | 'readSystem' | 'read'>;
@@ -36,7 +37,7 @@ interface PageTask {
   readonly deadlineMs: number;
 }
 
-/** The matching records below `until`. `failure` is why this replica cannot go further. */
+/** The matching records before `until`. `failure` is why this replica cannot go further. */
 export interface LocalPage {
   readonly copies: readonly PagedCopy[];
   readonly until: Uint8Array;
@@ -56,6 +57,7 @@ interface Match {
 export class PageRead {
   readonly #parts: PageReadParts;
   readonly #task: PageTask;
+  readonly #order: ScanOrder;
   readonly #matches: Match[] = [];
   readonly #spent = { records: 0, live: 0, bytes: 0 };
   #until: Uint8Array;
@@ -64,17 +66,16 @@ export class PageRead {
   constructor(parts: PageReadParts, task: PageTask) {
     this.#parts = parts;
     this.#task = task;
-    this.#until = task.body.lt;
+    this.#order = orderOf(task.body);
+    this.#until = this.#order.endOf(task.body);
   }
 
   /** @throws KvError if the store has failed or is closing */
   async run(): Promise<LocalPage> {
     const { namespace, body } = this.#task;
     for (const run of body.runs) {
-      const range = intersect(dataOfSlots(namespace, run), { gte: body.gte, lt: this.#until });
-      if (!isBelow(range.gte, range.lt)) continue;
-      await this.#walk(range);
-      if (!isBelow(range.gte, this.#until)) break;
+      const range = intersect(upTo(body, this.#until), dataOfSlots(namespace, run));
+      if (isBelow(range.gte, range.lt)) await this.#walk(range);
     }
     await this.#loadValues();
     const copies = this.#listCovered().map((match) => copyOf(match, body));
@@ -156,15 +157,15 @@ export class PageRead {
     );
   }
 
-  #endAt(bound: Uint8Array, failure?: KvError): void {
-    this.#until = higher(this.#task.body.gte, lower(this.#until, bound));
+  #endAt(dataKey: Uint8Array, failure?: KvError): void {
+    this.#until = this.#order.earlier(this.#until, this.#order.boundBefore(dataKey));
     this.#failure = failure;
   }
 
   #listCovered(): readonly Match[] {
     return this.#matches.slice(
       0,
-      this.#matches.findLastIndex(({ dataKey }) => isBelow(dataKey, this.#until)) + 1,
+      this.#matches.findLastIndex(({ dataKey }) => this.#order.covers(this.#until, dataKey)) + 1,
     );
   }
 

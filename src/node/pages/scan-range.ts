@@ -14,6 +14,8 @@ import { dataBound } from '../../store/api/access.js';
 export interface DataRange {
   readonly gte: Uint8Array;
   readonly lt: Uint8Array;
+  /** A scan passes them from the highest down. Only for the keys of one token. */
+  readonly reverse?: boolean | undefined;
 }
 
 /** Returns the data keys that can match a checked filter. Only a hash tag narrows them. */
@@ -26,8 +28,13 @@ export function rangeOf(namespace: number, { tag, prefix, from, to }: ScanFilter
   return { gte: at(higher(prefix, from)), lt: ends.reduce(lower, dataBound(namespace, token + 1)) };
 }
 
+/** The result has the direction of `a`. */
 export function intersect(a: DataRange, b: DataRange): DataRange {
-  return { gte: higher(a.gte, b.gte), lt: lower(a.lt, b.lt) };
+  return { gte: higher(a.gte, b.gte), lt: lower(a.lt, b.lt), reverse: a.reverse };
+}
+
+export function dataOfToken(namespace: number, token: number): DataRange {
+  return { gte: dataBound(namespace, token), lt: dataBound(namespace, token + 1) };
 }
 
 export function isBelow(a: Uint8Array, b: Uint8Array): boolean {

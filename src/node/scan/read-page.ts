@@ -1,7 +1,7 @@
 import type { PageReply, PageRequestBody } from '../../core/scan/scan-messages.js';
 import { compareHeads } from '../../core/version/reconcile.js';
 import { isSetRecord } from '../../core/version/record-codec.js';
-import { compareBytes } from '../../stdx/bytes.js';
+import { compareBytes, concatBytes } from '../../stdx/bytes.js';
 import {
   copiesOf,
   extentOf,
@@ -10,7 +10,8 @@ import {
   type Copy,
   type Page,
 } from '../pages/merge-pages.js';
-import { higher, isBelow, lower } from '../pages/scan-range.js';
+import { endsAt, orderOf, type ScanOrder } from '../pages/scan-order.js';
+import { higher, lower } from '../pages/scan-range.js';
 
 export type PageQuery = Omit<PageRequestBody, 'runs' | 'digestRuns'>;
 
@@ -32,24 +33,30 @@ export async function readPage(ask: AskReplicas, query: PageQuery): Promise<Page
   const wantsValues = query.content === 'values';
   const replies = await ask(query, wantsValues);
   if (replies === undefined) return undefined;
-  if (!wantsValues) return pageOf(replies, query.lt);
-  const extent = extentOf(replies, query.lt);
-  const lists = replies.map((reply) => copiesOf(reply, extent.until));
-  const copies = lists.map((list) => list.filter(isWhole)).reduce(mergeCopies, []);
-  const missed = lists.flatMap((list) => missedKeys(copies, list));
+  if (!wantsValues) return pageOf(replies, query);
+  const order = orderOf(query);
+  const extent = extentOf(replies, query);
+  const lists = replies.map((reply) => copiesOf(reply, extent.until, order));
+  const copies = mergeCopies(
+    lists.map((list) => list.filter(isWhole)),
+    order,
+  );
+  const missed = lists.flatMap((list) => missedKeys(copies, list, order));
   if (missed.length === 0) return { copies, ...extent };
 
-  const gte = missed.reduce(lower);
-  const lt = Uint8Array.of(...missed.reduce(higher), 0);
-  const repeated = await ask({ ...query, gte, lt });
+  const lt = concatBytes(missed.reduce(higher), Uint8Array.of(0));
+  const part = { ...query, gte: missed.reduce(lower), lt };
+  const repeated = await ask(part);
   if (repeated === undefined) return undefined;
-  const again = pageOf(repeated, lt);
-  const until = isBelow(again.until, lt) ? again.until : extent.until;
+  const again = pageOf(repeated, part);
+  const until = endsAt(part, again.until) ? extent.until : again.until;
   return {
     copies: [
-      ...copies.filter(({ dataKey }) => isBelow(dataKey, gte)),
+      ...copies.filter(({ dataKey }) => order.covers(order.startOf(part), dataKey)),
       ...again.copies,
-      ...copies.filter(({ dataKey }) => !isBelow(dataKey, lt) && isBelow(dataKey, until)),
+      ...copies.filter(
+        ({ dataKey }) => !order.covers(again.until, dataKey) && order.covers(until, dataKey),
+      ),
     ],
     until,
     restMs: extent.restMs + again.restMs,
@@ -62,12 +69,16 @@ function isWhole({ record }: Copy): boolean {
 }
 
 /** Returns the keys of a reply's digests whose records could change the merged ones. */
-function missedKeys(merged: readonly Copy[], reply: readonly Copy[]): readonly Uint8Array[] {
+function missedKeys(
+  merged: readonly Copy[],
+  reply: readonly Copy[],
+  order: ScanOrder,
+): readonly Uint8Array[] {
   const missed: Uint8Array[] = [];
   let at = 0;
   for (const digest of reply) {
     if (isWhole(digest)) continue;
-    while (at < merged.length && isBelow(merged[at]!.dataKey, digest.dataKey)) at += 1;
+    while (at < merged.length && order.isBefore(merged[at]!.dataKey, digest.dataKey)) at += 1;
     if (!includes(merged[at], digest)) missed.push(digest.dataKey);
   }
   return missed;

@@ -1,4 +1,5 @@
 import { asKvError, badUsage, KvError } from '../../core/errors.js';
+import { isAvailable, waitsForFinish } from '../../core/features.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import { levelRefusal } from '../../core/mode-rules.js';
@@ -30,6 +31,7 @@ import { RequestValidator, type RequestValidatorParts } from '../coordinator/req
 import { uncomparedExpiryMs } from '../coordinator/uncompared-expiry.js';
 import { notJoined } from '../joined-view.js';
 import { entryOf, type Page } from '../pages/merge-pages.js';
+import { endsAt, orderOf } from '../pages/scan-order.js';
 import { higher, isBelow, lower, rangeOf, type DataRange } from '../pages/scan-range.js';
 import { anyRead } from '../routing/route.js';
 import { cutClocks } from './clock-cut.js';
@@ -151,22 +153,21 @@ export class ScanCoordinator {
       levelRefusal(namespace, effective) ?? (effective === 'any' ? anyRead() : undefined);
     if (refusal !== undefined) throw refusal;
     const { fromToken } = request;
-    if (
-      fromToken !== undefined &&
-      !(Number.isInteger(fromToken) && fromToken >= 0 && fromToken < RING_SIZE)
-    )
-      throw badUsage(`${fromToken} is not a token: use 0 to ${RING_SIZE - 1}`);
     const filter = checkedFilter(request);
+    const reverse = filter.reverse === true;
+    if (fromToken !== undefined) checkToken(fromToken, reverse);
+    // A replica that does not know the direction would read forwards.
+    if (reverse && !isAvailable(settings, 'reverseScans')) throw waitsForFinish('a reverse scan');
     const first = {
       scope: scopeChecksum(clusterId, namespace.id),
       filter: filterChecksum(filter),
       startedMs: Math.max(0, context.hlc.read().ms - context.hlc.leadMs()),
+      reverse,
       ...START,
       token: fromToken ?? 0,
     };
     const cursor = request.cursor === '' ? first : resumeCursor(request.cursor, first);
-    const { gte, lt } = rangeOf(namespace.id, filter);
-    const range = { gte: higher(gte, encodeDataKey({ namespace: namespace.id, ...cursor })), lt };
+    const range = rangeLeft(namespace.id, filter, cursor);
     const limit = Math.min(pageSize || Infinity, SCAN_LIMITS.pageEntries);
     const isFirst = cursor === first && fromToken === undefined;
     const mayGrow = isFirst && isSerialTag({ namespace, filter });
@@ -191,7 +192,7 @@ export class ScanCoordinator {
 
   async #read(scan: AdmittedScan, deadlineMs: number): Promise<FilledPage> {
     const { namespace, level, range } = scan;
-    if (!isBelow(range.gte, range.lt)) return { entries: [], until: range.lt };
+    if (!isBelow(range.gte, range.lt)) return { entries: [], until: orderOf(range).endOf(range) };
     const overloaded = (): KvError =>
       new KvError('KV_OVERLOADED', 'too many scans are waiting on this node; retry later');
     // Each holder of a turn ends by its own deadline, which bounds this wait.
@@ -216,8 +217,7 @@ export class ScanCoordinator {
       });
       const filled = fill(scan, gathered, timesOf(gathered));
       if (scan.isLong) this.#rest(gathered.restMs);
-      if (!isBelow(filled.until, range.lt) || filled.entries.length >= scan.wholeLimit)
-        return filled;
+      if (endsAt(range, filled.until) || filled.entries.length >= scan.wholeLimit) return filled;
       // The keys of a tag are a snapshot only within one page, so read them again at one instant.
       const snapshot = await this.#parts.serial.coordinator.readSnapshot({
         namespace: namespace.id,
@@ -233,7 +233,7 @@ export class ScanCoordinator {
       );
       const isLimited =
         whole.entries.length === scan.wholeLimit && scan.wholeLimit < SCAN_LIMITS.partitionRecords;
-      return isLimited || !isBelow(whole.until, range.lt) ? whole : filled;
+      return isLimited || endsAt(range, whole.until) ? whole : filled;
     }, overloaded);
   }
 
@@ -253,12 +253,29 @@ export class ScanCoordinator {
   }
 }
 
+function checkToken(fromToken: number, reverse: boolean): void {
+  if (reverse) throw badUsage('a reverse scan cannot start at a token; leave the token out');
+  if (!(Number.isInteger(fromToken) && fromToken >= 0 && fromToken < RING_SIZE))
+    throw badUsage(`${fromToken} is not a token: use 0 to ${RING_SIZE - 1}`);
+}
+
+function rangeLeft(namespace: number, filter: ScanFilter, cursor: ScanCursor): DataRange {
+  const { gte, lt } = rangeOf(namespace, filter);
+  const position = encodeDataKey({ namespace, ...cursor });
+  if (cursor.reverse !== true) return { gte: higher(gte, position), lt };
+  return { gte, lt: cursor.key.length === 0 ? lt : lower(lt, position), reverse: true };
+}
+
 /** Decodes a cursor. In another scan it would silently skip keys, so that is refused. */
 function resumeCursor(text: string, first: ScanCursor): ScanCursor {
   const cursor = decodeCursor(text);
   if (cursor.scope !== first.scope)
     throw badUsage(
       'the cursor belongs to another namespace or cluster; scan that one, or start without a cursor',
+    );
+  if (cursor.reverse !== first.reverse)
+    throw badUsage(
+      `the cursor belongs to a ${cursor.reverse === true ? 'reverse' : 'forward'} scan; continue in that direction, or start without a cursor`,
     );
   if (cursor.filter !== first.filter)
     throw badUsage(
@@ -286,6 +303,7 @@ function pageBodyOf({
     kind: 'page',
     gte: range.gte,
     lt: lower(range.lt, dataBound(namespace.id, endSlot * SLOT_SIZE)),
+    reverse: range.reverse,
     prefix: filter.prefix,
     tag: filter.tag,
     content: keysOnly ? 'heads' : 'values',
@@ -324,10 +342,10 @@ function fill(
       entry.key.length + (keysOnly ? (entry.context?.length ?? 0) : copy.record.encodedBytes);
     // A replica's last record may exceed its budget. Allowing for that avoids reading it twice.
     const isFull = bytes >= pageBytes || (bytes > 0 && bytes + size > 2 * pageBytes);
-    if (entries.length === limit || isFull)
-      return namespace.mode === 'serial'
-        ? beforeToken(entries, copy.dataKey)
-        : { entries, until: copy.dataKey };
+    if (entries.length === limit || isFull) {
+      const next = orderOf(filter).boundBefore(copy.dataKey);
+      return namespace.mode === 'serial' ? beforeToken(entries, next) : { entries, until: next };
+    }
     bytes += size;
     entries.push(entry);
   }
@@ -348,9 +366,10 @@ function isSerialTag({ namespace, filter }: Pick<AdmittedScan, 'namespace' | 'fi
 
 function resultOf(scan: AdmittedScan, { entries, until }: FilledPage): ScanResult {
   const { clusterId, cursor, range, filter, isFirst } = scan;
-  const tagged = isSerialTag(scan) ? { isSnapshot: isFirst && !isBelow(until, range.lt) } : {};
-  const page = { entries, clusterId, startCursor: encodeCursor(cursor), ...tagged };
-  if (!isBelow(until, range.lt)) return { cursor: '', progress: 1, ...page };
+  const tagged = isSerialTag(scan) ? { isSnapshot: isFirst && endsAt(range, until) } : {};
+  const { reverse } = range;
+  const page = { entries, clusterId, reverse, startCursor: encodeCursor(cursor), ...tagged };
+  if (endsAt(range, until)) return { cursor: '', progress: 1, ...page };
   const { token, key } = decodeDataKey(until);
   // Asking for much more than fits would make the owners of later ranges read in vain.
   const covered = slotOf(token) - slotOf(tokenOfData(range.gte)) + 1;

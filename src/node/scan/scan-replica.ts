@@ -8,11 +8,11 @@ import { pageBudget, SCAN_LIMITS, type PageBudget } from '../../core/scan/scan-l
 import type { PageReply, PageRequest, PageRequestBody } from '../../core/scan/scan-messages.js';
 import { pendingWrites } from '../../core/serial/ledger.js';
 import { encodeDataKey, tokenOfData } from '../../core/version/data-key.js';
-import { compareBytes } from '../../stdx/bytes.js';
-import { dataBound, dataOfSlots, type ExpiryClock, type Store } from '../../store/api/access.js';
+import { dataOfSlots, type ExpiryClock, type Store } from '../../store/api/access.js';
 import { unrecoveredText } from '../../wording/recovery-text.js';
 import { PageRead, type LocalPage, type PageReadParts } from '../pages/page-read.js';
-import { higher, isBelow, lower } from '../pages/scan-range.js';
+import { orderOf, upTo } from '../pages/scan-order.js';
+import { dataOfToken, intersect, isBelow, lower, type DataRange } from '../pages/scan-range.js';
 import type { Recovery } from '../repair/recovery.js';
 import type { Lane } from '../serial/lanes.js';
 import type { ContextParts } from '../services.js';
@@ -62,7 +62,8 @@ export class ScanReplica {
     // A range that moved away meanwhile may already be partly deleted.
     if ((metadata.current()?.metadata.placementEpoch ?? 0) > request.epoch)
       throw new KvError('KV_EPOCH_CHANGED', 'the owners changed during the scan');
-    if (failure !== undefined && !isBelow(request.body.gte, until)) throw failure;
+    const covered = upTo(request.body, until);
+    if (failure !== undefined && !isBelow(covered.gte, covered.lt)) throw failure;
     // Only the coordinator knows whether the scan is still a request, which must not wait.
     if (start !== undefined) background?.charge('scans', start);
     const restMs = background?.delayMs('scans') ?? 0;
@@ -110,39 +111,41 @@ function listOpenKeys(
   namespace: number,
   body: PageRequestBody,
 ): LocalPage {
-  const { gte, runs } = body;
+  const { runs } = body;
+  const order = orderOf(body);
   const keys: Uint8Array[] = [];
-  let until = body.lt;
+  let until = order.endOf(body);
   let failure: KvError | undefined;
   for (const { address, open, ledger, damagedBelow } of unsettled) {
     const { token } = address;
     const slot = slotOf(token);
     if (address.namespace !== namespace || !runs.some(({ from, to }) => from <= slot && slot < to))
       continue;
-    if (damagedBelow !== undefined && isBelow(gte, dataBound(namespace, token + 1))) {
-      until = lower(until, higher(gte, dataBound(namespace, token)));
+    const damaged = damagedBelow && intersect(body, dataOfToken(namespace, token));
+    if (damaged !== undefined && isBelow(damaged.gte, damaged.lt)) {
+      until = order.earlier(until, order.startOf(damaged));
       failure = new KvError('KV_CORRUPT', 'the Paxos state of a partition is unreadable');
     }
     const pending = [ledger, open?.proposal.ledger].flatMap((one) => pendingWrites(one));
     for (const { key } of [...(open?.proposal.records ?? []), ...pending])
       if (matchesKey(body, key)) keys.push(encodeDataKey({ namespace, token, key }));
   }
-  const first = firstKeys(
-    keys.filter((key) => !isBelow(key, gte)),
-    until,
-  );
+  const first = firstKeys(keys, upTo(body, until));
   const copies = first.keys.map((dataKey) => ({ dataKey, bytes: NO_BYTES, length: 0 }));
   return { copies, until: first.until, failure };
 }
 
-/** Returns as many distinct keys below `lt` as one reply lists, and where that reply ends. */
+/** Returns as many distinct keys of the range as one reply lists, and where that reply ends. */
 function firstKeys(
   all: readonly Uint8Array[],
-  lt: Uint8Array,
+  range: DataRange,
 ): { readonly keys: readonly Uint8Array[]; readonly until: Uint8Array } {
+  const order = orderOf(range);
   const keys = all
-    .filter((key) => isBelow(key, lt))
-    .sort(compareBytes)
-    .filter((key, at, sorted) => at === 0 || isBelow(sorted[at - 1]!, key));
-  return { keys: keys.slice(0, SCAN_LIMITS.openKeys), until: keys[SCAN_LIMITS.openKeys] ?? lt };
+    .filter((key) => !isBelow(key, range.gte) && isBelow(key, range.lt))
+    .sort(order.compare)
+    .filter((key, at, sorted) => at === 0 || order.isBefore(sorted[at - 1]!, key));
+  const next = keys[SCAN_LIMITS.openKeys];
+  const until = next === undefined ? order.endOf(range) : order.boundBefore(next);
+  return { keys: keys.slice(0, SCAN_LIMITS.openKeys), until };
 }

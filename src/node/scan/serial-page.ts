@@ -6,7 +6,15 @@ import { byteText } from '../../stdx/byte-text.js';
 import { compareBytes } from '../../stdx/bytes.js';
 import { dataBound } from '../../store/api/access.js';
 import { coveredBy, mergeCopies, type Copy, type Page } from '../pages/merge-pages.js';
-import { higher, intersect, isBelow, lower } from '../pages/scan-range.js';
+import { endsAt, orderOf, restOf, upTo, type ScanOrder } from '../pages/scan-order.js';
+import {
+  dataOfToken,
+  higher,
+  intersect,
+  isBelow,
+  lower,
+  type DataRange,
+} from '../pages/scan-range.js';
 import type { SerialCoordinator } from '../serial/serial-coordinator.js';
 import { readPage, type AskReplicas, type PageQuery } from './read-page.js';
 
@@ -21,7 +29,7 @@ interface SerialPageParts {
   readonly hasTime: () => boolean;
 }
 
-/** Data keys in ascending order, complete below `until`. */
+/** Data keys that are complete up to `until`. */
 interface Keys {
   readonly keys: readonly Uint8Array[];
   readonly until: Uint8Array;
@@ -34,30 +42,40 @@ interface Keys {
 export class SerialPage {
   readonly #parts: SerialPageParts;
   readonly #query: PageQuery;
+  readonly #order: ScanOrder;
 
   constructor(parts: SerialPageParts, query: PageQuery) {
     this.#parts = parts;
     this.#query = query;
+    this.#order = orderOf(query);
   }
 
   /** Returns undefined if a replica failed. @throws KvError */
   async read(): Promise<Page | undefined> {
     const first = await this.#readRecords(this.#query, (page) => this.#isLongEnough(page));
     if (first === undefined) return undefined;
-    const open = await this.#listOpenKeys(this.#cut(first, first.until).until);
+    const open = await this.#listOpenKeys(upTo(this.#query, this.#cut(first, first.until).until));
     if (open === undefined) return undefined;
     const again = await this.#readRecords(
-      { ...this.#query, lt: open.until, content: 'heads', limit: SCAN_LIMITS.pageEntries },
+      { ...upTo(this.#query, open.until), content: 'heads', limit: SCAN_LIMITS.pageEntries },
       () => false,
     );
     if (again === undefined) return undefined;
-    const unsettled = [...open.keys, ...changedKeys(first.copies, again.copies)];
-    const { partitions, until } = firstPartitions(unsettled, again.until);
-    const snapshots = await Promise.all(partitions.map((keys) => this.#readSnapshot(keys, until)));
-    const copies = snapshots.map((one) => one.copies).reduce(mergeCopies, []);
+    const unsettled = [...open.keys, ...changedKeys(first.copies, again.copies, this.#order)];
+    const { partitions, until } = firstPartitions(unsettled, upTo(this.#query, again.until));
+    const range = upTo(this.#query, until);
+    const snapshots = await Promise.all(partitions.map((key) => this.#readSnapshot(key, range)));
+    const copies = mergeCopies(
+      snapshots.map((one) => one.copies),
+      this.#order,
+    );
     return this.#cut(
-      { ...first, copies: mergeCopies(first.copies, copies), restMs: first.restMs + again.restMs },
-      coveredBy(snapshots, until),
+      {
+        ...first,
+        copies: mergeCopies([first.copies, copies], this.#order),
+        restMs: first.restMs + again.restMs,
+      },
+      coveredBy(snapshots, range),
     );
   }
 
@@ -66,11 +84,11 @@ export class SerialPage {
     query: PageQuery,
     isEnough: (page: Page) => boolean,
   ): Promise<Page | undefined> {
-    let page: Page = { copies: [], until: query.gte, restMs: 0, clockMs: 0 };
-    while (isBelow(page.until, query.lt)) {
-      const more = await readPage(this.#parts.query, { ...query, gte: page.until });
+    let page: Page = { copies: [], until: this.#order.startOf(query), restMs: 0, clockMs: 0 };
+    while (!endsAt(query, page.until)) {
+      const more = await readPage(this.#parts.query, restOf(query, page.until));
       if (more === undefined) return undefined;
-      const isStuck = !isBelow(page.until, more.until);
+      const isStuck = !this.#order.isBefore(page.until, more.until);
       page = {
         ...more,
         copies: page.copies.concat(more.copies),
@@ -101,37 +119,36 @@ export class SerialPage {
     );
   }
 
-  /** Lists the keys of open proposals below `lt`, or those of more partitions than a page takes. */
-  async #listOpenKeys(lt: Uint8Array): Promise<Keys | undefined> {
+  /** Lists the keys of open proposals in a range, or those of more partitions than a page takes. */
+  async #listOpenKeys(range: PageQuery): Promise<Keys | undefined> {
     const keys: Uint8Array[] = [];
-    let until = this.#query.gte;
-    while (isBelow(until, lt)) {
-      const gte = until;
-      const replies = await this.#parts.query({ ...this.#query, gte, lt, content: 'open' });
+    let until = this.#order.startOf(range);
+    while (!endsAt(range, until)) {
+      const replies = await this.#parts.query({ ...restOf(range, until), content: 'open' });
       if (replies === undefined) return undefined;
-      until = coveredBy(replies, lt);
+      until = coveredBy(replies, range);
       for (const { copies } of replies) keys.push(...copies.map(({ dataKey }) => dataKey));
-      const first = firstPartitions(keys, until);
-      if (isBelow(first.until, until) || !this.#parts.hasTime())
+      const first = firstPartitions(keys, upTo(range, until));
+      if (this.#order.isBefore(first.until, until) || !this.#parts.hasTime())
         return { keys, until: first.until };
     }
     return { keys, until };
   }
 
-  /** Reads the partition of these keys through Paxos. */
+  /** Reads the partition of a key through Paxos. */
   async #readSnapshot(
-    keys: readonly Uint8Array[],
-    lt: Uint8Array,
+    dataKey: Uint8Array,
+    page: DataRange,
   ): Promise<Pick<Page, 'copies' | 'until'>> {
     const { namespace, coordinator, deadlineMs } = this.#parts;
-    const { gte, prefix, content } = this.#query;
-    const { token, key } = decodeDataKey(keys[0]!);
-    const own = { gte: dataBound(namespace, token), lt: dataBound(namespace, token + 1) };
-    const range = { prefix, wantsValues: content === 'values', ...intersect({ gte, lt }, own) };
+    const { prefix, content } = this.#query;
+    const { token, key } = decodeDataKey(dataKey);
+    const own = intersect(page, dataOfToken(namespace, token));
+    const range = { prefix, wantsValues: content === 'values', ...own };
     const snapshot = await coordinator.readSnapshot({ namespace, key, range, deadlineMs });
     return {
       copies: snapshot.copies,
-      until: isBelow(snapshot.until, range.lt) ? snapshot.until : lt,
+      until: endsAt(own, snapshot.until) ? this.#order.endOf(page) : snapshot.until,
     };
   }
 
@@ -144,18 +161,22 @@ export class SerialPage {
     const end = isSplit ? lower(start, until) : until;
     return {
       ...page,
-      copies: page.copies.filter(({ dataKey }) => isBelow(dataKey, end)),
+      copies: page.copies.filter(({ dataKey }) => this.#order.covers(end, dataKey)),
       until: end,
     };
   }
 }
 
 /** Returns the keys of the later reading that the earlier one lacks, or has in another version. */
-function changedKeys(earlier: readonly Copy[], later: readonly Copy[]): readonly Uint8Array[] {
+function changedKeys(
+  earlier: readonly Copy[],
+  later: readonly Copy[],
+  order: ScanOrder,
+): readonly Uint8Array[] {
   const changed: Uint8Array[] = [];
   let at = 0;
   for (const { dataKey, record } of later) {
-    while (at < earlier.length && isBelow(earlier[at]!.dataKey, dataKey)) at += 1;
+    while (at < earlier.length && order.isBefore(earlier[at]!.dataKey, dataKey)) at += 1;
     const before = earlier[at];
     const isSame =
       before !== undefined &&
@@ -166,20 +187,20 @@ function changedKeys(earlier: readonly Copy[], later: readonly Copy[]): readonly
   return changed;
 }
 
-/** Groups the keys below `lt` by partition, for as many partitions as one page reads through Paxos. */
+/** Returns a key of each partition in the range, for as many as one page reads through Paxos. */
 function firstPartitions(
   keys: readonly Uint8Array[],
-  lt: Uint8Array,
-): { readonly partitions: readonly (readonly Uint8Array[])[]; readonly until: Uint8Array } {
-  const partitions = new Map<string, Uint8Array[]>();
-  let until = lt;
-  for (const key of keys.toSorted(compareBytes)) {
-    if (!isBelow(key, until)) break;
+  range: DataRange,
+): { readonly partitions: readonly Uint8Array[]; readonly until: Uint8Array } {
+  const order = orderOf(range);
+  const partitions = new Map<string, Uint8Array>();
+  let until = order.endOf(range);
+  for (const key of keys.toSorted(order.compare)) {
+    if (!order.covers(until, key)) break;
     const name = byteText(partitionOf(key.subarray(DATA_KEY_HEADER)));
-    const own = partitions.get(name);
-    if (own === undefined && partitions.size === SCAN_LIMITS.snapshots) until = key;
-    else if (own === undefined) partitions.set(name, [key]);
-    else if (isBelow(own[own.length - 1]!, key)) own.push(key);
+    if (partitions.has(name)) continue;
+    if (partitions.size === SCAN_LIMITS.snapshots) until = order.boundBefore(key);
+    else partitions.set(name, key);
   }
   return { partitions: [...partitions.values()], until };
 }

@@ -10,13 +10,12 @@ import type {
 import type { PartitionAddress } from '../../core/serial/state-format.js';
 import { DATA_KEY_HEADER } from '../../core/version/data-key.js';
 import { assert } from '../../stdx/assert.js';
-import { compareBytes } from '../../stdx/bytes.js';
 import { copiesOf, coveredBy, mergeCopies, type Page } from '../pages/merge-pages.js';
 import { PageRead, type PageReadParts } from '../pages/page-read.js';
-import { isBelow } from '../pages/scan-range.js';
+import { orderOf } from '../pages/scan-order.js';
 import { verifyRecords } from './state-store.js';
 
-/** The records of a partition after one decision, complete below `until`. */
+/** The records of a partition after one decision, complete up to `until`. */
 export type Snapshot = Pick<Page, 'copies' | 'until'>;
 
 interface Replies {
@@ -38,7 +37,7 @@ const LAST_BYTES = SCAN_LIMITS.pageBytes;
 export async function readRange(
   { store, heal }: Pick<PageReadParts, 'store' | 'heal'>,
   { namespace, token, partition }: PartitionAddress,
-  { gte, lt, prefix, wantsValues }: PartitionRange,
+  { gte, lt, reverse, prefix, wantsValues }: PartitionRange,
 ): Promise<PartitionPage> {
   const slot = slotOf(token);
   const body = {
@@ -46,6 +45,7 @@ export async function readRange(
     runs: [{ from: slot, to: slot + 1 }],
     gte,
     lt,
+    reverse,
     prefix,
     tag: partition,
     content: wantsValues ? 'values' : 'heads',
@@ -57,7 +57,7 @@ export async function readRange(
   const last = copies.at(-1);
   const bytes = copies.reduce((sum, copy) => sum + copy.bytes.length, 0);
   if (last === undefined || bytes <= BUDGET.bytes + LAST_BYTES) return { copies, until };
-  return { copies: copies.slice(0, -1), until: last.dataKey };
+  return { copies: copies.slice(0, -1), until: orderOf(body).boundBefore(last.dataKey) };
 }
 
 /** Merges a quorum's records with its newest decision. @throws KvError KV_CORRUPT */
@@ -70,11 +70,15 @@ export function snapshotOf(
     pages.every((page) => page !== undefined),
     'a voter that is asked for a range sends its page',
   );
-  const until = coveredBy(pages, range.lt);
+  const order = orderOf(range);
+  const until = coveredBy(pages, range);
   const filter = { prefix: range.prefix, tag: address.partition };
   const open = verifyRecords(address, quorumState.proposal?.records ?? [])
-    .filter(({ dataKey }) => !isBelow(dataKey, range.gte) && isBelow(dataKey, until))
+    .filter(
+      ({ dataKey }) => !order.covers(order.startOf(range), dataKey) && order.covers(until, dataKey),
+    )
     .filter(({ dataKey }) => matchesKey(filter, dataKey.subarray(DATA_KEY_HEADER)))
-    .sort((a, b) => compareBytes(a.dataKey, b.dataKey));
-  return { copies: pages.map((page) => copiesOf(page, until)).reduce(mergeCopies, open), until };
+    .sort((a, b) => order.compare(a.dataKey, b.dataKey));
+  const stored = pages.map((page) => copiesOf(page, until, order));
+  return { copies: mergeCopies([open, ...stored], order), until };
 }

@@ -22,6 +22,7 @@ export function encodeScanResponse(page: ScanResult): Buffer {
   writer.double(4, page.progress);
   writer.string(5, page.clusterId);
   if (page.isSnapshot !== undefined) writer.uintAlways(6, Number(page.isSnapshot));
+  if (page.reverse === true) writer.uint(7, 1);
   return writer.finish();
 }
 
@@ -43,6 +44,7 @@ export function decodeScanResponse(parts: readonly Uint8Array[]): ScanResponse {
     page.progress ||= part.progress;
     page.clusterId ||= part.clusterId;
     if (part.isSnapshot !== undefined) page.isSnapshot = part.isSnapshot;
+    if (part.reverse === true) page.reverse = true;
   }
   return page;
 }

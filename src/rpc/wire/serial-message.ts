@@ -229,9 +229,14 @@ function readBasis(fields: FieldReader): OfferBasis {
   };
 }
 
+const RANGE_FLAGS = { values: 1, reverse: 2 };
+
 function writeRange(fields: FieldWriter, range: PartitionRange | undefined): FieldWriter {
   if (range === undefined) return fields;
-  return fields.bytes(range.gte).bytes(range.lt).bytes(range.prefix).u8(Number(range.wantsValues));
+  const flags =
+    (range.wantsValues ? RANGE_FLAGS.values : 0) |
+    (range.reverse === true ? RANGE_FLAGS.reverse : 0);
+  return fields.bytes(range.gte).bytes(range.lt).bytes(range.prefix).u8(flags);
 }
 
 function readRange(fields: FieldReader): PartitionRange | undefined {
@@ -241,7 +246,9 @@ function readRange(fields: FieldReader): PartitionRange | undefined {
   const prefix = fields.bytes();
   if (Math.min(gte.length, lt.length) < DATA_KEY_HEADER)
     throw new MalformedFields('an invalid range');
-  return { gte, lt, prefix, wantsValues: fields.u8() !== 0 };
+  const flags = fields.u8();
+  const range = { gte, lt, prefix, wantsValues: (flags & RANGE_FLAGS.values) !== 0 };
+  return (flags & RANGE_FLAGS.reverse) === 0 ? range : { reverse: true, ...range };
 }
 
 function readRun(fields: FieldReader): SlotRun {

@@ -39,12 +39,13 @@ export class SpreadGroups implements Groups {
   }
 
   /** Takes a snapshot of the group, or scans the tag of one counter. */
-  async scan(client: KvClient, group: string): Promise<SerialOutcome> {
+  async scan(client: KvClient, group: string, reverse?: boolean): Promise<SerialOutcome> {
     if (this.#random.nextFloat() < 0.25) {
       const cell = pick(COUNTERS, this.#random);
       const prefix = this.keyOf(group, cell);
       let value = '';
-      for await (const entry of client.scan({ prefix, namespace: NAMESPACE })) value = entry.text();
+      for await (const entry of client.scan({ prefix, reverse, namespace: NAMESPACE }))
+        value = entry.text();
       return { kind: 'scanned', version: '', [cell]: value };
     }
     const keys = CELLS.map((cell) => this.keyOf(group, cell));

@@ -18,6 +18,7 @@ export type Change = { readonly cell: Cell } &
 export interface SerialIntent {
   readonly get?: Cell | undefined;
   readonly isScan?: boolean | undefined;
+  readonly reverse?: boolean | undefined;
   readonly tests?: readonly Test[] | undefined;
   readonly changes?: readonly Change[] | undefined;
 }
@@ -191,6 +192,7 @@ export function describeCall({
   client,
   get,
   isScan = false,
+  reverse = false,
   tests = [],
   changes = [],
   startMs,
@@ -199,7 +201,7 @@ export function describeCall({
 }: SerialCall): string {
   const parts = [
     ...(get === undefined ? [] : [`get ${get}`]),
-    ...(isScan ? ['scan'] : []),
+    ...(isScan ? [reverse ? 'reverse scan' : 'scan'] : []),
     ...tests.map(
       (test) => `if ${test.cell}${'is' in test ? `="${test.is}"` : `>=${test.atLeast}`}`,
     ),

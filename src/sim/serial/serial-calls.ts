@@ -16,7 +16,7 @@ const LARGE_BYTES = 3_000;
 /** Where the cells of one history are, and how a client reads them together. */
 export interface Layout {
   keyOf(partition: string, cell: Cell): string;
-  scan(client: KvClient, partition: string): Promise<SerialOutcome>;
+  scan(client: KvClient, partition: string, reverse?: boolean): Promise<SerialOutcome>;
 }
 
 export const ONE_TAG: Layout = { keyOf, scan };
@@ -67,7 +67,7 @@ export function keyOf(partition: string, cell: Cell): string {
 export async function perform(client: KvClient, intent: TargetedIntent): Promise<SerialOutcome> {
   const { partition, layout = ONE_TAG } = intent;
   try {
-    if (intent.isScan === true) return await layout.scan(client, partition);
+    if (intent.isScan === true) return await layout.scan(client, partition, intent.reverse);
     if (intent.get === undefined) {
       const written = await write(client, intent);
       intent.onWritten?.(written.repeated === true);
@@ -83,9 +83,9 @@ export async function perform(client: KvClient, intent: TargetedIntent): Promise
   }
 }
 
-async function scan(client: KvClient, tag: string): Promise<SerialOutcome> {
+async function scan(client: KvClient, tag: string, reverse?: boolean): Promise<SerialOutcome> {
   const values = new Map<string, string>();
-  for await (const { entries } of client.scan({ tag, namespace: NAMESPACE }).pages()) {
+  for await (const { entries } of client.scan({ tag, reverse, namespace: NAMESPACE }).pages()) {
     // Only one page is a snapshot, and a slow one may end early.
     if (values.size > 0 && entries.length > 0) return { kind: 'not_applied', code: 'two pages' };
     for (const entry of entries) values.set(entry.keyText(), entry.text());

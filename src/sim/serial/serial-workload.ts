@@ -294,7 +294,8 @@ export function chooseIntent(
   random: Random,
 ): SerialIntent {
   const share = random.nextFloat();
-  if (share < 0.4) return share < 0.1 ? { isScan: true } : { get: pick(CELLS, random) };
+  if (share < 0.1) return { isScan: true, reverse: share < 0.05 };
+  if (share < 0.4) return { get: pick(CELLS, random) };
   const note = history.map(noteOf).findLast((one) => one !== undefined) ?? { is: '' };
   const [from, to] = pick(
     [

@@ -30,20 +30,24 @@ it('a scan merges the siblings of different replicas, and its context replaces t
   expect(await cluster.keys('n2', where)).toEqual([]);
 });
 
-it('a scan shows a serial transaction that was acknowledged but never committed', async () => {
-  const stage = await SerialCluster.open();
-  const through = (name: string) =>
-    stage.client(`c-${name}`, { endpoints: [clientAddressOf(name)], routing: 'any' }).client;
-  const [writer, where] = [through(X), { namespace: NAMESPACE }];
-  const [gone = '', ...keys] = keysOf(100, `{${stage.partition}}`);
-  await stage.run(writer.put(gone, 'v', where));
-  await stage.scheduler.advance(100);
-  stage.silenceOwners();
-  stage.steer(X, via(A, B));
-  const puts = keys.map((key) => ({ kind: 'put', key, value: 'v' }) as const);
-  await stage.run(writer.transact({ writes: [{ kind: 'delete', key: gone }, ...puts] }, where));
-  stage.kill(X);
-  stage.kill(A);
-  const entries = await stage.run(collect(through(Y).scan(where)));
-  expect(entries.map((entry) => entry.keyText())).toEqual(keys);
-});
+it.each([false, true])(
+  'a scan shows a serial transaction that was acknowledged but never committed (reverse: %s)',
+  async (reverse) => {
+    const stage = await SerialCluster.open();
+    const through = (name: string) =>
+      stage.client(`c-${name}`, { endpoints: [clientAddressOf(name)], routing: 'any' }).client;
+    const [writer, where] = [through(X), { namespace: NAMESPACE }];
+    const [gone = '', ...keys] = keysOf(100, `{${stage.partition}}`);
+    await stage.run(writer.put(gone, 'v', where));
+    await stage.scheduler.advance(100);
+    stage.silenceOwners();
+    stage.steer(X, via(A, B));
+    const puts = keys.map((key) => ({ kind: 'put', key, value: 'v' }) as const);
+    await stage.run(writer.transact({ writes: [{ kind: 'delete', key: gone }, ...puts] }, where));
+    stage.kill(X);
+    stage.kill(A);
+    const filter = reverse ? { tag: stage.partition, reverse, pageSize: 30 } : {};
+    const entries = await stage.run(collect(through(Y).scan({ ...filter, ...where })));
+    expect(entries.map((entry) => entry.keyText())).toEqual(reverse ? keys.toReversed() : keys);
+  },
+);

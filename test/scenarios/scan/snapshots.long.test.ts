@@ -7,8 +7,8 @@ import { collect, ScanCluster } from '../../support/scan/scan-cluster.js';
 const WHERE = { namespace: NAMESPACE };
 const TOTAL = 1_000;
 
-async function serialCluster(prepare?: Parameters<typeof ScanCluster.of>[2]): Promise<ScanCluster> {
-  const cluster = await ScanCluster.of(3, 3, prepare);
+async function serialCluster(): Promise<ScanCluster> {
+  const cluster = await ScanCluster.of(3, 3, (one) => one.finishUpgrade());
   await cluster.addNamespace({});
   cluster.diskDelayMs = () => cluster.random.nextFloat();
   return cluster;
@@ -67,6 +67,8 @@ it.each([
   [10, { tag: 'bank' }],
   [10, { pageSize: 12 }],
   [250, { tag: 'bank' }],
+  [10, { tag: 'bank', reverse: true }],
+  [250, { tag: 'bank', reverse: true }],
 ])('a scan never shows half a transfer among %d accounts (%o)', async (count, options) => {
   const cluster = await serialCluster();
   await openAccounts(cluster, 'bank', count);
@@ -80,6 +82,15 @@ it('a scan shows the keys that a transaction creates together with its other wri
   let created = 0;
   const totals = await totalsDuring(cluster, () => [0, ++created], { tag: 'bank' });
   expect(totals).toEqual(new Set([TOTAL]));
+});
+
+it('a reverse scan of more keys than an ordinary page holds is one snapshot', async () => {
+  const cluster = await serialCluster();
+  await openAccounts(cluster, 'bank', 1_100);
+  const keys = await cluster.keys('n1', { tag: 'bank', ...WHERE });
+  const options = { tag: 'bank', reverse: true, snapshot: true, ...WHERE };
+  expect(await cluster.keys('n2', options)).toEqual(keys.toReversed());
+  expect(await cluster.keys('n2', { limit: 1_050, ...options })).toEqual(keys.slice(50).reverse());
 });
 
 it('a page ends between two tags, unless one tag fills it', async () => {

@@ -704,7 +704,7 @@ export interface ScanRequest {
   readonly newerThanMs?: number | undefined;
   readonly olderThanMs?: number | undefined;
   readonly keysOnly: boolean;
-  /** Continues a scan with the same namespace and filters. */
+  /** Continues a scan with the same namespace, filters and direction. */
   readonly cursor: string;
   /**
    * Maximum entries per page. Default and upper limit: 1000, or 10,000 for the first page of a
@@ -715,7 +715,11 @@ export interface ScanRequest {
   readonly limit: number;
   readonly maxPages: number;
   /** Without a cursor: skips the keys with a lower token. */
-  readonly fromToken?: number | undefined;
+  readonly fromToken?:
+    | number
+    | undefined;
+  /** Returns the same keys in descending order. Needs a hash tag. See `reverse` in ScanResponse. */
+  readonly reverse?: boolean | undefined;
 }
 
 export interface ScanResponse {
@@ -729,7 +733,14 @@ export interface ScanResponse {
   readonly progress: number;
   readonly clusterId: string;
   /** Only for a hash tag in a serial namespace: whether this page is the whole scan, and so a snapshot. */
-  readonly isSnapshot?: boolean | undefined;
+  readonly isSnapshot?:
+    | boolean
+    | undefined;
+  /**
+   * Set on each page of a reverse scan. Check it: a node or router that does not know the request's
+   * field ignores it.
+   */
+  readonly reverse?: boolean | undefined;
 }
 
 export interface ScanEntry {
@@ -4605,6 +4616,7 @@ function createBaseScanRequest(): ScanRequest {
     limit: 0,
     maxPages: 0,
     fromToken: undefined,
+    reverse: undefined,
   };
 }
 
@@ -4651,6 +4663,9 @@ export const ScanRequest: MessageFns<ScanRequest> = {
     }
     if (message.fromToken !== undefined) {
       writer.uint32(120).uint32(message.fromToken);
+    }
+    if (message.reverse !== undefined) {
+      writer.uint32(128).bool(message.reverse);
     }
     return writer;
   },
@@ -4780,6 +4795,14 @@ export const ScanRequest: MessageFns<ScanRequest> = {
             message.fromToken = reader.uint32();
             continue;
           }
+          case 16: {
+            if (tag !== 128) {
+              break;
+            }
+
+            message.reverse = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4794,7 +4817,15 @@ export const ScanRequest: MessageFns<ScanRequest> = {
 };
 
 function createBaseScanResponse(): ScanResponse {
-  return { entries: [], cursor: "", startCursor: "", progress: 0, clusterId: "", isSnapshot: undefined };
+  return {
+    entries: [],
+    cursor: "",
+    startCursor: "",
+    progress: 0,
+    clusterId: "",
+    isSnapshot: undefined,
+    reverse: undefined,
+  };
 }
 
 export const ScanResponse: MessageFns<ScanResponse> = {
@@ -4816,6 +4847,9 @@ export const ScanResponse: MessageFns<ScanResponse> = {
     }
     if (message.isSnapshot !== undefined) {
       writer.uint32(48).bool(message.isSnapshot);
+    }
+    if (message.reverse !== undefined) {
+      writer.uint32(56).bool(message.reverse);
     }
     return writer;
   },
@@ -4879,6 +4913,14 @@ export const ScanResponse: MessageFns<ScanResponse> = {
             }
 
             message.isSnapshot = reader.bool();
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.reverse = reader.bool();
             continue;
           }
         }

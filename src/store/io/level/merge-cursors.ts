@@ -100,8 +100,10 @@ class Merge {
   }
 
   #endDeletions(last: Uint8Array): void {
-    if (this.#deletions >= MANY_DELETIONS && this.#firstDeleted !== undefined && this.#sign > 0)
-      this.#onDeletions(this.#firstDeleted, last);
+    if (this.#deletions >= MANY_DELETIONS && this.#firstDeleted !== undefined) {
+      if (this.#sign > 0) this.#onDeletions(this.#firstDeleted, last);
+      else this.#onDeletions(last, this.#firstDeleted);
+    }
     this.#deletions = 0;
     this.#firstDeleted = undefined;
   }

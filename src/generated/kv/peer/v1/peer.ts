@@ -1130,6 +1130,8 @@ export interface ScanPage {
    * page of values would.
    */
   readonly digestRuns: readonly Slots[];
+  /** Reads down from `lt`, within one token. The reply covers [until, lt). Requires metadata format 12. */
+  readonly reverse?: boolean | undefined;
 }
 
 export interface PagedCopy {
@@ -9442,6 +9444,7 @@ function createBaseScanPage(): ScanPage {
     content: "",
     limit: 0,
     digestRuns: [],
+    reverse: undefined,
   };
 }
 
@@ -9470,6 +9473,9 @@ export const ScanPage: MessageFns<ScanPage> = {
     }
     for (const v of message.digestRuns) {
       Slots.encode(v!, writer.uint32(66).fork()).join();
+    }
+    if (message.reverse !== undefined) {
+      writer.uint32(72).bool(message.reverse);
     }
     return writer;
   },
@@ -9549,6 +9555,14 @@ export const ScanPage: MessageFns<ScanPage> = {
             }
 
             message.digestRuns.push(Slots.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.reverse = reader.bool();
             continue;
           }
         }

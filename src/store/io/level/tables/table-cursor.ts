@@ -131,10 +131,10 @@ export class TableCursor implements Cursor {
   }
 
   #partFor(table: Table, needed: FilePart): FilePart {
-    if (this.#reverse) return needed;
-    const ahead = Math.min(this.#readAheadBytes, table.listed.bytes - needed.offset);
-    const length = Math.max(needed.length, ahead);
+    const end = needed.offset + needed.length;
+    const leftBytes = this.#reverse ? end : table.listed.bytes - needed.offset;
+    const length = Math.max(needed.length, Math.min(this.#readAheadBytes, leftBytes));
     this.#readAheadBytes = Math.min(MAX_READ_AHEAD_BYTES, 2 * length);
-    return { offset: needed.offset, length };
+    return { offset: this.#reverse ? end - length : needed.offset, length };
   }
 }
