@@ -214,6 +214,27 @@ export interface SegmentHold {
 /** A whole record log at one moment. Its files never change, and stay until they are released. */
 export interface SealedLog extends SegmentHold {
   readonly segments: readonly BackupSegment[];
+  /** It has every segment that was collected after this wall time. */
+  readonly wholeSinceMs: number;
+}
+
+/** Keeps every segment that is collected until it ends, so that a seal has the versions replaced meanwhile. */
+export interface PendingSeal {
+  /** False once it has ended, or has lost a segment to damage or lack of space. A seal then ignores it. */
+  readonly isWhole: boolean;
+  /** Idempotent. A restart ends it too. */
+  end(): Promise<void>;
+}
+
+/** The collected segments that stay until a backup has them, as far as the disk has room. */
+export interface LogHistory {
+  readonly bytes: number;
+  /** Sets the listener for segments that are given up. It also hears of the latest earlier one. */
+  onLoss(listener: (droppedAtMs: number) => void): void;
+  /** The setting outlasts a restart. @throws KvError KV_STORE_FAILED */
+  turn(isOn: boolean): Promise<void>;
+  /** Says that a backup has the segments up to this number. @throws KvError KV_STORE_FAILED */
+  saved(newest: number): Promise<void>;
 }
 
 /** A part of a segment that has been read and verified. */
@@ -317,7 +338,9 @@ export interface LogUpkeep {
    * Starts a new segment and returns all earlier ones, which hold every write that has resolved.
    * @throws KvError KV_STORE_FAILED; KV_UNAVAILABLE if the log is not rebuildable
    */
-  seal(): Promise<SealedLog>;
+  seal(pending?: PendingSeal): Promise<SealedLog>;
+  beginSeal(): PendingSeal;
+  history(): LogHistory;
   /** The size at which a batch should end, while writers wait for a slow garbage collector. */
   batchBytes(): number;
   /** The garbage above the limit at which writers wait for the collector. */

@@ -11,6 +11,7 @@ const TEXT = {
   next: utf8Encode(',"'),
   bytes: utf8Encode('":{"bytes":'),
   seed: utf8Encode(',"seed":'),
+  history: utf8Encode(',"history":true'),
   end: utf8Encode('}'),
 };
 
@@ -21,6 +22,8 @@ export interface ListedSegment {
   readonly seed: number;
   /** Only this many bytes of the file belong to the backup. */
   readonly bytes: number;
+  /** It was collected, and serves only earlier moments. The removals of its records may be gone. */
+  readonly isHistory?: true;
 }
 
 /** Encodes the members of a JSON object, such as `"7":{"bytes":4096,"seed":1}`, in pieces. */
@@ -31,7 +34,10 @@ export function* encodeSegmentList(
   for (let at = 0; at < segments.length; at += SEGMENTS_PER_STEP) {
     const entries = segments
       .slice(at, at + SEGMENTS_PER_STEP)
-      .map(({ number, bytes, seed }) => `"${number}":{"bytes":${bytes},"seed":${seed}}`);
+      .map(
+        ({ number, bytes, seed, isHistory }) =>
+          `"${number}":{"bytes":${bytes},"seed":${seed}${isHistory ? ',"history":true' : ''}}`,
+      );
     pieces.push(utf8Encode(`${at === 0 ? '' : ','}${entries.join(',')}`));
     yield;
   }
@@ -71,9 +77,11 @@ class Cursor {
       const group = (byLength[this.#digits] ??= []);
       const bytes = this.#readNumberAfter(TEXT.bytes);
       const seed = this.#readNumberAfter(TEXT.seed);
+      const isHistory = this.#list[this.#at] === TEXT.history[0];
+      if (isHistory) this.#skip(TEXT.history);
       this.#skip(TEXT.end);
       if (number <= (group.at(-1)?.number ?? -1)) throw this.#buildError();
-      group.push({ number, seed, bytes });
+      group.push(isHistory ? { number, seed, bytes, isHistory } : { number, seed, bytes });
     }
     return this.#at < this.#list.length;
   }

@@ -9,8 +9,10 @@ import type {
   CheckedPart,
   KeyRange,
   LogFolder,
+  LogHistory,
   LogRoom,
   LogUpkeep,
+  PendingSeal,
   RecordStorage,
   SealedLog,
   SegmentHold,
@@ -27,11 +29,12 @@ import { checkSegment } from './check-segment.js';
 import { Checkpoints } from './checkpoints.js';
 import { Collector } from './collector/collector.js';
 import { SpaceAccount } from './collector/space-account.js';
-import { isBelow } from './collector/space.js';
+import { isBelow, thresholdsOf } from './collector/space.js';
 import { CommitLoop } from './commit-loop.js';
 import type { Compression } from './compression.js';
 import type { BackgroundWrite } from './collector/evacuation.js';
 import { decodeIndexEntry } from './index-entry.js';
+import { KeptSegments, type PersistedHistory } from './kept-segments.js';
 import type { KeyFiles } from './key-files.js';
 import { knownPlace } from './locator.js';
 import type { LogLimits } from './log-limits.js';
@@ -64,6 +67,7 @@ export interface LogStorageParts {
   /** The free space below which the node rejects writes. */
   readonly reserveBytes: number;
   readonly hold?: PersistedHold | undefined;
+  readonly history?: PersistedHistory | undefined;
   /** Why the index was rebuilt. */
   readonly rebuilt?: string | undefined;
 }
@@ -76,6 +80,7 @@ export class LogStorage extends LogReads implements RecordStorage, LogUpkeep {
   readonly #commits: CommitLoop;
   readonly #checkpoints: Checkpoints;
   readonly #holds: SegmentHolds;
+  readonly #kept: KeptSegments;
   readonly #collector: Collector;
   readonly #migration: Migration;
   readonly #swept = new SweptValues();
@@ -95,9 +100,13 @@ export class LogStorage extends LogReads implements RecordStorage, LogUpkeep {
     }));
     const write = (background: BackgroundWrite): Promise<void> => this.#commits.enqueue(background);
     const onIndexDamage = this.reportIndexDamage.bind(this);
-    this.#holds = new SegmentHolds(files, parts.table, parts.hold);
+    const gapBefore = (): number => decodeGap(parts.carried.get(GAP_KEY));
+    const holds = (this.#holds = holdsOf(parts));
+    const plentyBytes = (): number => thresholdsOf(account.snapshot()).plenty;
+    const kept = (this.#kept = new KeptSegments({ holds, gapBefore, plentyBytes, ...parts }));
+    const env = { clock: parts.env.clock, disk: kept };
     const indexedBytes = (): number => this.#commits.indexedBytes;
-    const account = (this.#account = new SpaceAccount({ indexedBytes, ...parts }));
+    const account = (this.#account = new SpaceAccount({ ...parts, indexedBytes, env }));
     this.#removals = new RangeRemovals({
       ...parts,
       write: (operations) => write({ moves: [], operations }),
@@ -110,12 +119,12 @@ export class LogStorage extends LogReads implements RecordStorage, LogUpkeep {
       account,
       indexedBytes,
       knownPlace: (key) => knownPlace(locating, key),
-      holds: this.#holds,
+      holds: { remove: kept.remove.bind(kept), pinnedBelow: holds.pinnedBelow.bind(holds) },
       swept: this.#swept,
-      write,
+      write: (background) => this.#writeCollected(background),
       checkpointed: () => checkpoints.safeSegment,
       checkpoint: () => checkpoints.take(),
-      gapBefore: () => decodeGap(parts.carried.get(GAP_KEY)),
+      gapBefore,
       onCorrupt: (key) => {
         if (isDataKey(key)) this.#onCorrupt?.(key);
       },
@@ -249,12 +258,20 @@ export class LogStorage extends LogReads implements RecordStorage, LogUpkeep {
     }
   }
 
-  async seal(): Promise<SealedLog> {
-    const { log, table } = this.#parts;
+  beginSeal(): PendingSeal {
+    return this.#kept.beginSeal();
+  }
+
+  history(): LogHistory {
+    return this.#kept;
+  }
+
+  async seal(pending?: PendingSeal): Promise<SealedLog> {
+    const { log } = this.#parts;
     let sealed: SealedLog | undefined;
     // Any later, the collector could drop a segment whose records it moved into the new one.
     this.#commits.beforeNextSegment(() => {
-      if (this.isRebuildable()) sealed = this.#holds.hold(table.all());
+      if (this.isRebuildable()) sealed = this.#kept.seal(pending);
     });
     await log.sealEarly();
     // Once the new segment has a durable frame, recovery never writes to the sealed ones.
@@ -305,7 +322,11 @@ export class LogStorage extends LogReads implements RecordStorage, LogUpkeep {
   }
 
   markDamaged(number: number): void {
-    this.#parts.table.markDamaged(number);
+    const { env, table } = this.#parts;
+    table.markDamaged(number);
+    this.#kept.giveUp(number).catch((error: unknown) => {
+      env.log.warn('could not delete a damaged segment', { number, error });
+    });
   }
 
   readInOrder(wanted: WantedRecords): Promise<OrderedRead | undefined> {
@@ -404,7 +425,19 @@ export class LogStorage extends LogReads implements RecordStorage, LogUpkeep {
     return this.#checkpoints.take();
   }
 
+  #writeCollected(background: BackgroundWrite): Promise<void> {
+    const [first] = background.operations;
+    if (first?.kind === 'drop') this.#kept.willDrop(first.segment);
+    return this.#commits.enqueue(background);
+  }
+
   #failIfDamaged(error: unknown): void {
     if (error instanceof StoreDamage && this.isRebuildable()) this.#commits.fail(error);
   }
+}
+
+/** A file that the history keeps too reaches the holds when the history lets go of it. */
+function holdsOf({ files, table, hold, history }: LogStorageParts): SegmentHolds {
+  const kept = new Map(history?.segments.map((one) => [one.number, one]));
+  return new SegmentHolds(files, { get: (number) => table.get(number) ?? kept.get(number) }, hold);
 }

@@ -1,11 +1,14 @@
+import type { BackupSegment } from '../../core/backup/manifest.js';
 import type { LogFile, LogFolder } from '../../env/storage.js';
 import { StoreDamage } from '../../env/store-damage.js';
 import { noteDroppedFrame, type DroppedFramesEnv } from '../loss/dropped-frames.js';
 import { FRAME_HEADER, frameEntries, isShared, readFrameHeader, type Frame } from './frame.js';
+import { historiesIn, historyName, type PersistedHistory } from './kept-segments.js';
 import { isWholeValue } from './record-keys.js';
 import type { LogEnd } from './record-log.js';
 import { holdName, holdsIn, type PersistedHold } from './segment-holds.js';
 import { BLOCK_BYTES, SegmentReader } from './segment-reader.js';
+import type { SegmentTable } from './segment-table.js';
 import {
   decodeSegmentHeader,
   keyFileName,
@@ -25,11 +28,14 @@ export class SegmentFiles {
   readonly runs = new Set<number>();
   /** The numbers of the hold files, highest first. */
   readonly holds: number[];
+  /** The same for the history files. */
+  readonly #histories: number[];
   readonly #acceptsLoss: boolean;
 
   constructor(files: LogFolder, list: readonly LogFile[], acceptsLoss = false) {
     this.files = files;
     this.holds = [...holdsIn(list)];
+    this.#histories = [...historiesIn(list)];
     this.#acceptsLoss = acceptsLoss;
     for (const { name, bytes } of list) {
       const number = Number.parseInt(name, 10);
@@ -76,9 +82,46 @@ export class SegmentFiles {
     }
   }
 
-  /** Deletes all hold files but the newest `count`. */
+  /** Deletes all hold files and all history files but the newest `count` of each. */
   async keepHolds(count: number): Promise<void> {
     for (const newest of this.holds.splice(count)) await this.files.remove(holdName(newest));
+    for (const from of this.#histories.splice(count)) await this.files.remove(historyName(from));
+  }
+
+  /** Whether a backup may have kept the file of this segment after its drop. */
+  mayBeKept(number: number): boolean {
+    return number <= (this.holds[0] ?? 0) || this.#histories.length > 0;
+  }
+
+  /** Deletes the segments that are not in the table, unless a hold or the history has them. */
+  async removeDropped(table: SegmentTable): Promise<void> {
+    for (const number of [...this.lengths.keys()]) {
+      const isNeeded = table.get(number) !== undefined || number <= (this.holds[0] ?? 0);
+      if (!isNeeded && (await this.#historySegment(number, table)) === undefined)
+        await this.remove(number);
+    }
+  }
+
+  async persistedHistory(table: SegmentTable): Promise<PersistedHistory | undefined> {
+    const [from] = this.#histories;
+    if (from === undefined) return undefined;
+    const segments: BackupSegment[] = [];
+    for (const number of [...this.lengths.keys()].sort((a, b) => a - b)) {
+      const segment = await this.#historySegment(number, table);
+      if (segment !== undefined) segments.push(segment);
+    }
+    return { from, segments };
+  }
+
+  /** A file after the active segment was made ahead, and has no frame. */
+  async #historySegment(number: number, table: SegmentTable): Promise<BackupSegment | undefined> {
+    const bytes = this.lengthOf(number);
+    const isDropped = table.get(number) === undefined && number < (table.all().at(-1)?.number ?? 0);
+    if (!isDropped || number < (this.#histories[0] ?? Infinity) || bytes < SEGMENT_HEADER)
+      return undefined;
+    const header = await this.files.read(segmentName(number), 0, SEGMENT_HEADER);
+    const id = decodeSegmentHeader(number, header);
+    return id && { bytes, ...id };
   }
 
   persistedHold(): PersistedHold | undefined {

@@ -274,6 +274,7 @@ async function storageOf(
   const { files } = segments;
   await segments.keepKeyFiles(table.all().slice(0, -1));
   await segments.keepRuns(0);
+  const history = await segments.persistedHistory(table);
   const carried = await CarriedKeys.read(index);
   const compression = new Compression({ env, carried, ...options });
   const keyFiles = new KeyFiles({ files, limits, compression, lengths: segments.keyFileLengths });
@@ -302,12 +303,13 @@ async function storageOf(
     reserveBytes: options.reserveBytes ?? 0,
     compression,
     hold: segments.persistedHold(),
+    history,
     rebuilt,
   });
 }
 
 /**
- * Checks that every needed segment exists at its full length, and deletes the others unless a backup holds them.
+ * Checks that every needed segment exists at its full length, and deletes the others unless a backup wants them.
  * @throws StoreDamage
  */
 async function settleFiles(
@@ -327,9 +329,7 @@ async function settleFiles(
   }
   // After a loss, the held segments may be damaged too, and their numbers may be used again.
   await segments.keepHolds(acceptsLoss ? 0 : 1);
-  const newestHeld = segments.holds[0] ?? 0;
-  for (const number of [...segments.lengths.keys()])
-    if (table.get(number) === undefined && number > newestHeld) await segments.remove(number);
+  await segments.removeDropped(table);
 }
 
 /**

@@ -140,7 +140,7 @@ async function listSegmentsBefore(segments: SegmentFiles, first: Frame): Promise
   const stored = segmentsIn(first);
   const table = new SegmentTable();
   for (const [number, bytes] of segments.lengths) {
-    if (number <= (segments.holds[0] ?? 0) && stored !== undefined && !stored.get(number)) continue;
+    if (segments.mayBeKept(number) && stored !== undefined && !stored.get(number)) continue;
     const reader = number < first.segment ? await segments.open(number) : undefined;
     if (reader !== undefined) table.add(reader.id, bytes);
   }

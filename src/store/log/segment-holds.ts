@@ -1,5 +1,6 @@
-import type { LogFile, LogFolder, SealedLog, SegmentHold } from '../../env/storage.js';
-import type { Segment, SegmentTable } from './segment-table.js';
+import type { BackupSegment } from '../../core/backup/manifest.js';
+import type { LogFile, LogFolder, SegmentHold } from '../../env/storage.js';
+import type { Segment } from './segment-table.js';
 import { segmentName } from './segment.js';
 
 type Files = Pick<LogFolder, 'create' | 'remove' | 'isLinked'>;
@@ -42,7 +43,8 @@ export class SegmentHolds {
   readonly #dropped = new Map<number, number>();
   #droppedBytes = 0;
 
-  constructor(files: Files, table: SegmentTable, persisted?: PersistedHold) {
+  /** @param table has the segments that will come to `remove` later */
+  constructor(files: Files, table: { get(number: number): unknown }, persisted?: PersistedHold) {
     this.#files = files;
     if (persisted === undefined) return;
     const { newest, lengths } = persisted;
@@ -55,16 +57,13 @@ export class SegmentHolds {
     return this.#droppedBytes;
   }
 
-  hold(segments: readonly Segment[]): SealedLog {
+  hold(segments: readonly BackupSegment[]): SegmentHold {
     const numbers = new Set(segments.map(({ number }) => number));
-    return {
-      segments: segments.map(({ number, seed, bytes }) => ({ number, seed, bytes })),
-      ...this.#hold({ newest: segments.at(-1)?.number ?? 0, numbers }, undefined),
-    };
+    return this.#hold({ newest: segments.at(-1)?.number ?? 0, numbers }, undefined);
   }
 
   /** Deletes a dropped segment's file, now or when its last hold ends. */
-  remove({ number, bytes }: Segment): Promise<void> {
+  remove({ number, bytes }: BackupSegment): Promise<void> {
     if (!this.#isHeld(number)) return this.#files.remove(segmentName(number));
     this.#keep(number, bytes);
     return Promise.resolve();
