@@ -131,7 +131,7 @@ export class RouterWorker {
       const port = await listener.listen(this.#config.listen);
       this.#ports = { port, redisPort: await this.#redis?.listen() };
     } catch (error) {
-      this.#close();
+      this.close();
       throw error;
     }
     this.#review();
@@ -170,10 +170,10 @@ export class RouterWorker {
     const { signal } = new AbortController();
     for (let ms = 0; ms < CLOSE_MS && areConnected(); ms += CLOSE_STEP_MS)
       await pause(this.#clock, CLOSE_STEP_MS, signal);
-    this.#close();
+    this.close();
   }
 
-  #close(): void {
+  close(): void {
     this.#security.stop();
     this.#redis?.close();
     this.#server.listener.close();

@@ -124,7 +124,10 @@ class Primary {
       body: `${await registry.metrics()}\n${await this.workers.metrics()}`,
     });
     const facade = { metrics, notReady: () => this.#unready(), refuseMetrics: () => undefined };
-    this.#http = await listenHttp(this.#config.httpListen, facade);
+    this.#http = await listenHttp(this.#config.httpListen, facade).catch((error: unknown) => {
+      this.workers.discard?.();
+      throw error;
+    });
     try {
       clearReadyFile(this.#config.readyFile);
       await this.workers.start();

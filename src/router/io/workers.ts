@@ -29,6 +29,8 @@ export interface Workers {
   /** Reads the certificate files again, and sets the log level. */
   reload(level: LogLevel): void;
   drain(): Promise<void>;
+  /** Releases what the workers hold before `start`, such as the thread for Redis scripts. */
+  discard?(): void;
 }
 
 /** The only worker of a router, which needs no second process. */
@@ -69,5 +71,9 @@ export class OwnWorker implements Workers {
 
   drain(): Promise<void> {
     return this.#worker.drain();
+  }
+
+  discard(): void {
+    this.#worker.close();
   }
 }

@@ -111,6 +111,18 @@ describe('a router', () => {
       () => ['--listen', router.ready.listen, '--http-listen', '127.0.0.1:0', '--workers', '2'],
       /already in use/,
     ],
+    [
+      'a Redis port, and an HTTP port in use',
+      () => [
+        '--http-listen',
+        router.ready.listen,
+        '--redis-listen',
+        '127.0.0.1:0',
+        '--workers',
+        '1',
+      ],
+      /the port is in use/,
+    ],
     ['no workers', () => ['--listen', '127.0.0.1:0', '--workers', '0'], /from 1 to 64/],
   ])('does not start with %s', async (_, flags, why) => {
     const { code, stderr } = await stage.command([
