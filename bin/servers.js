@@ -24,6 +24,7 @@ function delayMemoryReducer() {
 }
 
 async function runServer(args) {
+  if (args[0] === 'node:start') (await import('../dist/host/one-core.js')).restartForOneCore();
   delayMemoryReducer();
   const { loadBundle } = await import('./bundled-commands.mjs');
   await loadBundle(BUNDLE).run(args, require('node:path').dirname(__dirname));

@@ -3,6 +3,7 @@ import cluster from 'node:cluster';
 import { once } from 'node:events';
 import { constants } from 'node:os';
 import { fileURLToPath } from 'node:url';
+import { oneCoreFlags } from './one-core.js';
 
 /** Whether a supervisor collects the output by replacing `write`, as pm2 does in cluster mode. */
 export function isOutputCaptured(): boolean {
@@ -18,8 +19,9 @@ export async function leaveClusterWorker(): Promise<void> {
   if (!cluster.isWorker) return;
   const launcher = fileURLToPath(new URL('../../bin/run.js', import.meta.url));
   const output = isOutputCaptured() ? 'pipe' : 'inherit';
+  const flags = [...process.execArgv, ...oneCoreFlags()];
   // The child stops when its channel closes, so it cannot outlive this process.
-  const child = spawn(process.execPath, [...process.execArgv, launcher, ...process.argv.slice(2)], {
+  const child = spawn(process.execPath, [...flags, launcher, ...process.argv.slice(2)], {
     stdio: ['ignore', output, output, 'ipc'],
   });
   // `pipe` would stall, because a replaced `write` never reports that it has drained.
