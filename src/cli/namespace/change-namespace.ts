@@ -11,7 +11,7 @@ import type { Warning } from '../output/envelope.js';
 import { feedSizeWarnings } from './namespace-sizes.js';
 import { renderNamespaceChanged } from './render-namespaces.js';
 
-interface Changed extends NamespaceChanged {
+export interface Changed extends NamespaceChanged {
   readonly warnings: readonly Warning[];
   /** What an alter has changed. */
   readonly lines?: readonly string[] | undefined;
@@ -82,6 +82,7 @@ export async function printChanged(
 /** How a node behaves until it learns of the change. */
 const UNTIL_THEN = {
   created: 'may reject the namespace until then',
+  exists: 'may reject the namespace until then',
   altered: 'may use the old defaults until then',
   dropped: 'may serve the namespace until then',
 } as const;

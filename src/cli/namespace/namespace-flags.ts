@@ -141,7 +141,7 @@ export function parseLimitFlag(name: string, text: string): RateLimit | 'off' {
 }
 
 /** `3`, or `dc1=3,dc2=2`. */
-type ReplicationChoice = number | Readonly<Record<string, number>>;
+export type ReplicationChoice = number | Readonly<Record<string, number>>;
 
 export const replicationFlag = Flags.custom<ReplicationChoice>({
   helpValue: '3|DC=3,..',

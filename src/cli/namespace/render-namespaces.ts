@@ -108,10 +108,11 @@ export function renderNamespaceChanged(
     epoch,
     lines = [],
   }: NamespaceChanged & { readonly lines?: readonly string[] | undefined },
-  done: 'created' | 'altered' | 'dropped',
+  done: 'created' | 'exists' | 'altered' | 'dropped',
   options: RenderOptions,
 ): string {
-  const head = `${done} ${cleanText(namespace.name)}, epoch ${epoch}`;
+  const name = cleanText(namespace.name);
+  const head = done === 'exists' ? `${name} already exists` : `${done} ${name}, epoch ${epoch}`;
   if (done === 'dropped') return document([head]);
   return document([head, ...lines, '']) + renderNamespace(namespace, options);
 }

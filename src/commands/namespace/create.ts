@@ -1,7 +1,12 @@
 import { Args, Flags } from '@oclif/core';
 import { ClientCommand } from '../../cli/client-command.js';
-import { changeNamespace, printChanged } from '../../cli/namespace/change-namespace.js';
+import {
+  changeNamespace,
+  printChanged,
+  type Changed,
+} from '../../cli/namespace/change-namespace.js';
 import { defaultModeOf } from '../../cli/namespace/default-mode.js';
+import { existingNamespace } from '../../cli/namespace/existing-namespace.js';
 import {
   defaultTtlFlag,
   editsIn,
@@ -9,7 +14,8 @@ import {
   replicationFlag,
   replicationIn,
 } from '../../cli/namespace/namespace-flags.js';
-import { badUsage } from '../../core/errors.js';
+import type { KvClient } from '../../client/client.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import { newOptions } from '../../core/metadata/namespaces.js';
 import { parseMode } from '../../core/mode-rules.js';
 
@@ -23,7 +29,7 @@ The mode cannot be changed later. With lww, the last write wins. With serial, ev
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> orders',
-    '<%= config.bin %> <%= command.id %> accounts --mode serial',
+    '<%= config.bin %> <%= command.id %> accounts --mode serial --if-not-exists',
     '<%= config.bin %> <%= command.id %> carts --mode siblings',
     '<%= config.bin %> <%= command.id %> sessions --replication 2 --default-ttl 1h',
     '<%= config.bin %> <%= command.id %> imports --limit 2000/s --compression snappy',
@@ -50,6 +56,9 @@ The mode cannot be changed later. With lww, the last write wins. With serial, ev
       summary: 'time to live for values written without --ttl [default: no expiry]',
     }),
     ...OPTION_FLAGS,
+    'if-not-exists': Flags.boolean({
+      summary: 'succeed if the namespace already exists with the settings that you name',
+    }),
   };
 
   protected override readonly writes = true;
@@ -59,15 +68,29 @@ The mode cannot be changed later. With lww, the last write wins. With serial, ev
     const { replication: choice, home } = flags;
     const chosen = flags.mode === undefined ? undefined : parseMode(flags.mode);
     if (home !== undefined && chosen !== 'serial') throw badUsage('--home needs --mode serial');
-    const changed = await this.withClient(flags, (client) =>
+    const edits = editsIn(flags);
+    const create = (client: KvClient): Promise<Changed> =>
       changeNamespace(client, async (described) => {
         const mode = chosen ?? (await defaultModeOf(client, args.name));
         const replication = choice === undefined ? undefined : replicationIn(choice, described);
-        const options = newOptions(mode, editsIn(flags));
+        const options = newOptions(mode, edits);
         const namespace = { name: args.name, mode, home, replication, ...options };
         return { action: 'create', namespace };
-      }),
-    );
-    await printChanged(this, changed, 'created');
+      });
+    const [changed, done] = await this.withClient(flags, async (client) => {
+      try {
+        return [await create(client), 'created'] as const;
+      } catch (error) {
+        const exists = error instanceof KvError && error.code === 'KV_NAMESPACE_EXISTS';
+        if (!exists || !flags['if-not-exists']) throw error;
+      }
+      const wanted = { name: args.name, mode: chosen, home, replication: choice, edits };
+      const existing = await existingNamespace(client, wanted);
+      // Someone may have dropped it meanwhile.
+      return existing
+        ? ([existing, 'exists'] as const)
+        : ([await create(client), 'created'] as const);
+    });
+    await printChanged(this, changed, done);
   }
 }
