@@ -205,7 +205,7 @@ export const ERRORS = {
   KV_DATA_DIR_UNUSABLE: row(
     [73, 'FAILED_PRECONDITION', false],
     'The data directory cannot be created, read or written.',
-    'Set --data-dir to a writable directory on a disk with free space.',
+    'Choose a writable directory on a disk with free space.',
   ),
   KV_DATA_DIR_LOCKED: row(
     [73, 'FAILED_PRECONDITION', false],
@@ -215,7 +215,7 @@ export const ERRORS = {
   KV_ADDRESS_IN_USE: row(
     [73, 'FAILED_PRECONDITION', false],
     'A port that the node needs is already in use.',
-    'Stop the process using the port, or change --listen.',
+    'Stop the process that uses the port, or give the node or router another address.',
   ),
   KV_STORE_FAILED: row(
     [74, 'DATA_LOSS', false],

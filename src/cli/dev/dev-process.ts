@@ -3,17 +3,18 @@ import { closeSync, existsSync, mkdirSync, openSync, rmSync, watch } from 'node:
 import { basename, dirname } from 'node:path';
 import { badUsage, KvError } from '../../core/errors.js';
 import { within } from '../../env/within.js';
+import { oneCoreFlags } from '../../host/one-core.js';
 import { SystemClock } from '../../host/system-clock.js';
 import { nodePaths, type NodePaths } from './dev-dir.js';
 import { devHint } from './dev-hint.js';
 import { signalGroup, type DevNodeState, type DevProcessView } from '../../host/dev-state.js';
 import { endOfLog, failedStart } from './failed-start.js';
-import type { RedisPorts } from './ports.js';
+import { withSparePorts } from './ports.js';
 
 const READY_MS = 30_000;
-const REDIS_PORT_ATTEMPTS = 8;
+const PORT_ATTEMPTS = 8;
 
-export type OwnAddresses = Pick<DevProcessView, 'listen' | 'http'>;
+export type OwnAddresses = Pick<DevProcessView, 'listen' | 'http'> & { readonly peer?: string };
 
 export interface DevProcessOptions<Addresses extends OwnAddresses> {
   readonly dir: string;
@@ -21,8 +22,10 @@ export interface DevProcessOptions<Addresses extends OwnAddresses> {
   /** The arguments of `kv`, without those that nodes and routers share. */
   readonly command: readonly string[];
   readonly addresses: Addresses;
-  /** The port for Redis clients, and the source of another if a process takes it. */
-  readonly redis: { readonly port: number; readonly others: RedisPorts };
+  /** No peer knows this address, so it may always change. */
+  readonly redis: string;
+  /** No other member expects it at `addresses`, so its first start may take others. */
+  readonly mayMove: boolean;
   /** The launcher that starts `kv`. */
   readonly binary: string;
   /** Called on every state change. */
@@ -37,7 +40,8 @@ export class DevProcess<Addresses extends OwnAddresses = OwnAddresses> {
   readonly name: string;
   readonly #options: DevProcessOptions<Addresses>;
   readonly #paths: NodePaths;
-  #redisAddress: string;
+  #addresses: Addresses & { readonly redis: string };
+  #mayMove: boolean;
   #isWanted = false;
   #child: ChildProcess | undefined;
   #state: DevNodeState = 'stopped';
@@ -46,7 +50,8 @@ export class DevProcess<Addresses extends OwnAddresses = OwnAddresses> {
   constructor(options: DevProcessOptions<Addresses>) {
     this.name = options.name;
     this.#options = options;
-    this.#redisAddress = `127.0.0.1:${options.redis.port}`;
+    this.#addresses = { ...options.addresses, redis: options.redis };
+    this.#mayMove = options.mayMove;
     this.#paths = nodePaths(options.dir, options.name);
   }
 
@@ -55,8 +60,7 @@ export class DevProcess<Addresses extends OwnAddresses = OwnAddresses> {
       name: this.name,
       pid: this.#child?.pid,
       state: this.#state,
-      ...this.#options.addresses,
-      redis: this.#redisAddress,
+      ...this.#addresses,
     };
   }
 
@@ -94,9 +98,10 @@ export class DevProcess<Addresses extends OwnAddresses = OwnAddresses> {
         await this.#ready(from);
         break;
       } catch (error) {
-        if (attempt === REDIS_PORT_ATTEMPTS || !(await this.#movedRedisPort(error))) throw error;
+        if (attempt === PORT_ATTEMPTS || !(await this.#moved(error))) throw error;
       }
     }
+    this.#mayMove = false;
     this.#enter('running');
   }
 
@@ -140,24 +145,32 @@ export class DevProcess<Addresses extends OwnAddresses = OwnAddresses> {
     if (pid !== undefined && !signalGroup(pid, signal)) this.#child?.kill(signal);
   }
 
-  /** No peer knows the Redis port, so a node may take another. Returns whether to start again. */
-  async #movedRedisPort(error: unknown): Promise<boolean> {
-    const isInUse = error instanceof KvError && error.code === 'KV_ADDRESS_IN_USE';
-    if (!isInUse || error.subject !== this.#redisAddress) return false;
-    this.#redisAddress = `127.0.0.1:${await this.#options.redis.others.take()}`;
+  /**
+   * A port that was free may be taken before the process binds it, so only that bind decides. After
+   * losing a port, this chooses others. Returns whether to start again.
+   */
+  async #moved(error: unknown): Promise<boolean> {
+    if (!(error instanceof KvError && error.code === 'KV_ADDRESS_IN_USE')) return false;
+    const { redis } = this.#addresses;
+    if (error.subject === redis)
+      this.#addresses = { ...this.#addresses, ...(await withSparePorts({ redis })) };
+    else if (this.#mayMove) this.#addresses = await withSparePorts(this.#addresses);
+    else return false;
     return this.#isWanted && this.#child === undefined;
   }
 
   #spawn(extra: readonly string[]): void {
-    const { command, addresses, binary } = this.#options;
-    const { listen, http } = addresses;
+    const { command, binary } = this.#options;
+    const { listen, peer, http, redis } = this.#addresses;
     const log = openSync(this.#paths.logFile, 'a', 0o600);
     const child = spawn(
       process.execPath,
       [
+        ...oneCoreFlags(),
         binary,
         ...command,
-        ...['--listen', listen, '--http-listen', http, '--redis-listen', this.#redisAddress],
+        ...['--listen', listen, '--http-listen', http, '--redis-listen', redis],
+        ...(peer === undefined ? [] : ['--peer-listen', peer]),
         ...['--ready-file', this.#paths.readyFile, '--log-format', 'json', ...extra],
         // Write a startup error as one log line that the supervisor can parse.
         ...['--output', 'ndjson'],

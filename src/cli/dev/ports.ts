@@ -48,6 +48,16 @@ export function loopback(port: number): string {
   return `127.0.0.1:${port}`;
 }
 
+/** Returns the same addresses with spare ports. */
+export async function withSparePorts<Addresses extends Readonly<Record<string, string>>>(
+  addresses: Addresses,
+): Promise<Addresses> {
+  const names = Object.keys(addresses);
+  const ports = await anyPorts(names.length);
+  const moved = names.map((name, at) => [name, loopback(ports[at]!)] as const);
+  return { ...addresses, ...Object.fromEntries(moved) };
+}
+
 /** Hands out the ports for Redis clients: 6379, where they look by default, then the next free ones. */
 export class RedisPorts {
   #next: number;
@@ -82,7 +92,7 @@ export async function samePorts(name: string, ports: NodePorts): Promise<NodePor
   if (busy.length === 0) return ports;
   throw new KvError(
     'KV_ADDRESS_IN_USE',
-    `${name} needs its previous port ${busy.join(', ')}, but another process is listening there: stop that process first`,
+    `${name} needs its previous port ${busy.join(', ')}, but another process is listening there: stop that process, or delete this cluster's data with --fresh`,
   );
 }
 

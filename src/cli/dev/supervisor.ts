@@ -160,7 +160,10 @@ export class Supervisor {
     if (this.#options.secure === true && known.length > 0) requireSecure(dir);
     // A node that exited on its own may have left the cluster. Restarting it reveals that.
     this.#refuseFewer(wanted, known.filter(({ state }) => state !== 'exited').length);
-    await this.#make(known.map(({ name }) => name));
+    await this.#make(
+      known.map(({ name }) => name),
+      { mayMove: known.length === 1 },
+    );
     const left = await this.#startMembers(wanted);
     const members = this.#nodes.length;
     this.#refuseFewer(wanted, members);
@@ -174,16 +177,14 @@ export class Supervisor {
   async #makeRouter(previous: DevState | undefined): Promise<DevProcess> {
     const addresses = await routerAddresses(previous?.router);
     const command = ['router', '--workers', '1', '--drain-delay', '0s'];
-    const redis = {
-      port: await new RedisPorts(ROUTER_REDIS_PORT).take(),
-      others: this.#redisPorts,
-    };
+    const redis = loopback(await new RedisPorts(ROUTER_REDIS_PORT).take());
     return (this.#router ??= new DevProcess({
       ...this.#shared(),
       name: DEV_ROUTER,
       command,
       addresses,
       redis,
+      mayMove: true,
     }));
   }
 
@@ -243,8 +244,8 @@ export class Supervisor {
     return names;
   }
 
-  /** Adds nodes to the supervised set. */
-  async #make(names: readonly string[]): Promise<readonly NodeProcess[]> {
+  /** Adds nodes to the supervised set. Members keep their ports, unless no peer expects them there. */
+  async #make(names: readonly string[], { mayMove = true } = {}): Promise<readonly NodeProcess[]> {
     const old = readDevState(this.#paths.stateFile)?.nodes ?? [];
     const nodes: NodeProcess[] = [];
     for (const name of names) {
@@ -252,24 +253,22 @@ export class Supervisor {
       const wanted =
         recorded === undefined ? defaultPorts(nodeNumber(name)) : recordedPorts(recorded);
       const { dir } = this.#options;
-      const ports = hasIdentity(dir, name)
-        ? await samePorts(name, wanted)
-        : await freePorts(wanted);
-      const redis = { port: await this.#redisPorts.take(), others: this.#redisPorts };
+      const ports = mayMove ? await freePorts(wanted) : await samePorts(name, wanted);
+      const redis = loopback(await this.#redisPorts.take());
       const listen = loopback(ports.client);
       const peer = loopback(ports.peer);
       const http = loopback(ports.http);
       const command = [
         ...['node', 'start', '--name', name, '--data-dir', nodePaths(dir, name).dataDir],
         // Treat each node as a separate host, or all replicas would share one.
-        ...['--peer-listen', peer, '--host', name],
+        ...['--host', name],
         // A development cluster can grow without operator approval.
         '--commit',
         // The ready file is how the supervisor learns that a node serves.
         ...['--warm-up', '0'],
       ];
       const addresses = { listen, peer, http };
-      nodes.push(new DevProcess({ ...this.#shared(), name, command, addresses, redis }));
+      nodes.push(new DevProcess({ ...this.#shared(), name, command, addresses, redis, mayMove }));
     }
     this.#nodes = [...this.#nodes, ...nodes];
     await this.#certify(names);

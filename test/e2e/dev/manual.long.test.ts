@@ -36,6 +36,7 @@ const NOT_RUN: Readonly<Record<string, string>> = {
   'docs/operating/kubernetes.md': 'needs Kubernetes; test/deploy runs its procedures',
   'docs/reference/load-testing.md#choosing-a-load': 'takes minutes; bench.test.ts runs short loads',
   'docs/coding/consistency.md#locks': 'needs jq',
+  'docs/coding/testing.md': 'test-store.test.ts runs it',
   'docs/coding/grpc.md#quick-start': 'test/deploy runs it',
   'docs/coding/grpc.md#tls-and-logins': 'test/deploy runs it',
   'docs/coding/grpc.md#go': 'test/deploy runs it',

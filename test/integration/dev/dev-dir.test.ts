@@ -25,7 +25,7 @@ describe('the directory of a local cluster', () => {
     };
     return new Supervisor({
       dir,
-      nodes: 1,
+      nodes: undefined,
       fresh,
       mode: 'foreground',
       binary: '/nonexistent',
@@ -55,11 +55,13 @@ describe('the directory of a local cluster', () => {
         resolve(typeof address === 'object' && address !== null ? address.port : 0);
       });
     });
-    mkdirSync(join(dir, 'n1', 'data'), { recursive: true });
-    writeFileSync(join(dir, 'n1', 'data', 'identity.json'), '{}');
     const at = `127.0.0.1:${port}`;
-    const node = { name: 'n1', state: 'stopped', listen: at, peer: at, http: at };
-    const state = { version: 1, dir, pid: 1, mode: 'foreground', nodes: [node] };
+    const nodes = ['n1', 'n2'].map((name) => {
+      mkdirSync(join(dir, name, 'data'), { recursive: true });
+      writeFileSync(join(dir, name, 'data', 'identity.json'), '{}');
+      return { name, state: 'stopped', listen: at, peer: at, http: at };
+    });
+    const state = { version: 1, dir, pid: 1, mode: 'foreground', nodes };
     writeFileSync(join(dir, 'state.json'), JSON.stringify(state));
     try {
       expect(await busyPorts({ client: port, peer: port, http: port })).toContain(port);

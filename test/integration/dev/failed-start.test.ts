@@ -12,7 +12,6 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { callSupervisor, serveControl } from '../../../src/cli/dev/control-socket.js';
 import { nodePaths } from '../../../src/cli/dev/dev-dir.js';
 import { DevProcess } from '../../../src/cli/dev/dev-process.js';
-import { RedisPorts } from '../../../src/cli/dev/ports.js';
 import { failureOf } from '../../../src/cli/errors/exit-codes.js';
 import { errorEnvelope } from '../../../src/cli/output/envelope.js';
 import { KvError } from '../../../src/core/errors.js';
@@ -42,7 +41,11 @@ function entry(msg: string): string {
 }
 
 /** Starts a stub n2 that prints `lines` and exits, and returns the resulting start error. */
-async function startThatPrints(lines: readonly string[], exit: number): Promise<unknown> {
+async function startThatPrints(
+  lines: readonly string[],
+  exit: number,
+  mayMove = false,
+): Promise<unknown> {
   const binary = join(dir, 'launcher.mjs');
   const text = JSON.stringify(lines.map((line) => `${line}\n`).join(''));
   writeFileSync(binary, `process.stdout.write(${text}, () => process.exit(${exit}));\n`);
@@ -50,7 +53,8 @@ async function startThatPrints(lines: readonly string[], exit: number): Promise<
     ...{ dir, name: 'n2', binary, changed: () => undefined },
     command: ['node', 'start'],
     addresses: { listen: '127.0.0.1:1', http: '127.0.0.1:3' },
-    redis: { port: 4, others: new RedisPorts() },
+    redis: '127.0.0.1:4',
+    mayMove,
   });
   return await node.start([]).catch((error: unknown) => error);
 }
@@ -85,12 +89,13 @@ describe('a node of a local cluster that does not start', () => {
   });
 
   it.each([
-    ['its Redis address', 2, '127.0.0.1:4'],
-    ['another address', 1, '127.0.0.1:3'],
-  ])('finds %s in use, and is started %i times in all', async (_, starts, subject) => {
+    ['its Redis address', 2, { subject: '127.0.0.1:4', mayMove: false }],
+    ['an address that its peers know', 1, { subject: '127.0.0.1:3', mayMove: false }],
+    ['every new address', 8, { subject: '127.0.0.1:3', mayMove: true }],
+  ])('finds %s in use, and is started %i times in all', async (_, starts, { subject, mayMove }) => {
     const taken = new KvError('KV_ADDRESS_IN_USE', 'a message without the address', { subject });
 
-    await startThatPrints([entry('starting'), ...messages(taken)], 73);
+    await startThatPrints([entry('starting'), ...messages(taken)], 73, mayMove);
 
     const lines = readFileSync(nodePaths(dir, 'n2').logFile, 'utf8').split('\n');
     expect(lines.filter((line) => line === entry('starting'))).toHaveLength(starts);
