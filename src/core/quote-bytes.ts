@@ -7,3 +7,8 @@ export function quoteBytes(bytes: Uint8Array): string {
   if (text !== undefined) return JSON.stringify(shortened(text));
   return `0x${shortened(toHex(bytes.subarray(0, 256)))}`;
 }
+
+/** Names a serial partition, which is a key or a hash tag, in a message. */
+export function partitionText(namespace: string, partition: Uint8Array): string {
+  return `partition ${quoteBytes(partition)} of ${namespace}`;
+}

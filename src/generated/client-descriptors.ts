@@ -3674,6 +3674,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"version","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","jsonName":"version"},
             {"name":"records","number":4,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.LoadedRecord","jsonName":"records"},
             {"name":"epoch","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":0,"jsonName":"epoch","proto3Optional":true},
+            {"name":"ids","number":6,"label":"LABEL_REPEATED","type":"TYPE_BYTES","jsonName":"ids"},
           ],
           oneofDecl: [
             {"name":"_epoch"},

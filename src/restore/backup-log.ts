@@ -35,6 +35,8 @@ export interface BackupLogs {
   readonly id: string;
   /** Every write that was acknowledged before this time is in the logs. */
   readonly upToMs: number;
+  /** The last version time of the serial namespaces. Without it, each partition's votes decide. */
+  readonly cutMs?: number | undefined;
   readonly metadata: ClusterMetadata;
   readonly logs: readonly BackupLog[];
   /** Whether segments are cheap to read only from front to back, one at a time. */

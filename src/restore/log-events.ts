@@ -35,13 +35,16 @@ export interface KeyEvent {
 /** A change of a node's head or open proposal in a serial partition. It sorts like a `KeyEvent`. */
 export interface VoteEvent extends Pick<KeyEvent, 'source' | 'segment' | 'position'> {
   readonly kind: 'head' | 'open';
-  /** Undefined for a removal. */
-  readonly vote: Vote | undefined;
+  /** Undefined for a removal. `unfinishedMs` is the time of its open proposal or oldest intent. */
+  readonly vote: (Vote & { readonly unfinishedMs?: number | undefined }) | undefined;
 }
 
-/** A key, or a partition if `isVote`. A token's partitions sort before its keys. */
+/** The order of a token's subjects. */
+const SUBJECTS = ['partition', 'key', 'id'] as const;
+
+/** What events are about. The `key` of an id starts with its partition, as a field. */
 export interface Subject extends DataKey {
-  readonly isVote: boolean;
+  readonly kind: (typeof SUBJECTS)[number];
 }
 
 /** Returns the first token of one of the ring's equal pieces. */
@@ -52,14 +55,14 @@ export function firstTokenOf(piece: number, pieces: number): number {
 /** The result starts with the token's piece, as u16be. */
 export function encodeSubject(
   { namespace, token, key }: DataKey,
-  isVote: boolean,
+  kind: Subject['kind'],
   pieces: number,
 ): Uint8Array {
   return new FieldWriter()
     .u16(Math.floor((token * pieces) / RING_SIZE))
     .u32(namespace)
     .u32(token)
-    .u8(isVote ? 0 : 1)
+    .u8(SUBJECTS.indexOf(kind))
     .raw(key)
     .copy();
 }
@@ -69,7 +72,7 @@ export function decodeSubject(bytes: Uint8Array): Subject {
   return {
     namespace: fields.u32(),
     token: fields.u32(),
-    isVote: fields.u8() === 0,
+    kind: SUBJECTS[fields.u8()]!,
     key: fields.raw(),
   };
 }
@@ -117,7 +120,12 @@ export function headOfEvent({ bytes, length }: KeyEvent): RecordHead {
 export function encodeVoteEvent({ source, segment, position, kind, vote }: VoteEvent): Uint8Array {
   const fields = new FieldWriter().u16(source).u32(segment).u32(position);
   // As in `KINDS`, a removal sorts first.
-  fields.optional(vote, ({ ballot, version }) => fields.version(ballot).version(version));
+  fields.optional(vote, ({ ballot, version, unfinishedMs }) =>
+    fields
+      .version(ballot)
+      .version(version)
+      .optional(unfinishedMs, (ms) => fields.u48(ms)),
+  );
   return fields.u8(Number(kind === 'open')).view();
 }
 
@@ -127,7 +135,11 @@ export function decodeVoteEvent(bytes: Uint8Array): VoteEvent {
     source: fields.u16(),
     segment: fields.u32(),
     position: fields.u32(),
-    vote: fields.optional(() => ({ ballot: fields.version(), version: fields.version() })),
+    vote: fields.optional(() => ({
+      ballot: fields.version(),
+      version: fields.version(),
+      unfinishedMs: fields.optional(() => fields.u48()),
+    })),
     kind: fields.u8() === 0 ? 'head' : 'open',
   };
 }

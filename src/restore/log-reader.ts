@@ -1,16 +1,29 @@
+import { encodeRestoredId } from '../core/backup/restored-id.js';
 import { KvError } from '../core/errors.js';
+import { FieldWriter } from '../core/fields.js';
 import { decodeHint, decodeHintKey } from '../core/hints/hint.js';
 import type { ValuedRun } from '../core/repair/slot-map.js';
+import { unfinishedMsOf } from '../core/serial/ledger.js';
+import type { Receipt } from '../core/serial/receipt.js';
 import {
   decodeHead,
   decodeOpen,
+  decodeReceipt,
   decodeStateKey,
+  generatedIdMs,
   STATE_KIND,
   STATE_PREFIX,
+  stateKey,
   type StateKey,
 } from '../core/serial/state-format.js';
 import { decodeDataKey, encodeDataKey, namespaceOfData } from '../core/version/data-key.js';
-import { decodeRecord, RECORD_OVERHEAD, versionOfRecord } from '../core/version/record-codec.js';
+import {
+  decodeRecord,
+  makeRecord,
+  RECORD_OVERHEAD,
+  versionOfRecord,
+} from '../core/version/record-codec.js';
+import type { Version } from '../core/version/version.js';
 import { equalBytes } from '../stdx/bytes.js';
 import {
   CEILING_KEY,
@@ -46,14 +59,26 @@ import { SharedValues } from './shared-values.js';
 const INLINE_BYTES = 512;
 const NO_BYTES = new Uint8Array(0);
 
+/** Which changes a restore leaves out, because they came after its moment. */
+export interface LogCut {
+  /** Infinity reads everything. */
+  readonly atMs: number;
+  /** The other namespaces are read to the end. */
+  readonly namespaces: ReadonlySet<number>;
+  /**
+   * What the votes of a serial partition are needed for: to `choose` its last decision in a backup
+   * without `cutMs`, or to `check` that an earlier moment is whole.
+   */
+  readonly votes: 'choose' | 'check' | 'none';
+}
+
 interface LogReaderParts {
   readonly source: number;
   readonly sort: ExternalSort;
   readonly namespaces: ReadonlySet<number>;
   /** The namespaces whose large records are sorted too. */
   readonly inlined: ReadonlySet<number>;
-  /** Later changes are left out. Infinity reads everything. */
-  readonly atMs: number;
+  readonly cut: LogCut;
   readonly pieces: number;
 }
 
@@ -61,12 +86,14 @@ interface LogReaderParts {
 export interface LogNotes {
   readonly source: number;
   /**
-   * The frame in which the clock ceiling passed `atMs`. Removals and watermarks have no version, so
+   * The frame in which the clock ceiling passed the cut. Removals and watermarks have no version, so
    * they are ignored from here. That is slightly early, which only keeps a purged tombstone.
    */
   readonly passedAt?: Origin | undefined;
   /** The last purge watermarks before it, by namespace. Absent if no frame came before it. */
   readonly watermarks?: Readonly<Record<number, KindRuns>> | undefined;
+  /** Those at the end of the run, for the namespaces that are not cut. */
+  readonly lastWatermarks?: LogNotes['watermarks'];
   readonly corruptValues: number;
 }
 
@@ -79,6 +106,7 @@ export function joinNotes(earlier: LogNotes, later: LogNotes): LogNotes {
     source,
     passedAt: passedAt ?? later.passedAt,
     watermarks: passedAt === undefined ? (later.watermarks ?? watermarks) : watermarks,
+    lastWatermarks: later.lastWatermarks ?? earlier.lastWatermarks,
     corruptValues: earlier.corruptValues + later.corruptValues,
   };
 }
@@ -99,7 +127,8 @@ export function ceilingOf(operation: FrameOperation): number | undefined {
 /** Verifies a run of one node's segments, and turns it into events for the sort. */
 export class LogReader {
   readonly #parts: LogReaderParts;
-  #watermarks: Record<number, KindRuns> | undefined;
+  #watermarks: LogNotes['watermarks'];
+  #lastWatermarks: LogNotes['watermarks'];
   #passedAt: Origin | undefined;
   #corruptValues = 0;
   #shared = new SharedValues();
@@ -114,6 +143,7 @@ export class LogReader {
       source: this.#parts.source,
       passedAt: this.#passedAt,
       watermarks: this.#watermarks,
+      lastWatermarks: this.#lastWatermarks,
       corruptValues: this.#corruptValues,
     };
   }
@@ -123,9 +153,9 @@ export class LogReader {
     this.#segment = segment;
     if (frame.isFirst) this.#shared = new SharedValues();
     const entries = [...frameEntries(frame)];
-    if (entries.some(({ operation }) => (ceilingOf(operation) ?? 0) > this.#parts.atMs))
+    if (entries.some(({ operation }) => (ceilingOf(operation) ?? 0) > this.#parts.cut.atMs))
       this.#passedAt ??= { segment: frame.segment, position: frame.position };
-    if (frame.isFirst && this.#passedAt === undefined) this.#watermarks = {};
+    if (frame.isFirst) this.#lastWatermarks = {};
     const bodyAt = frame.position + FRAME_HEADER + frame.directory.length;
     const body = await reader.bytes(bodyAt, frame.end - bodyAt);
     let position = bodyAt;
@@ -144,26 +174,37 @@ export class LogReader {
       else if (operation.kind === 'put-raw') this.#setRaw(operation.key, operation.value);
       else if (operation.kind === 'remove-raw') this.#setRaw(operation.key, NO_BYTES);
     }
+    if (this.#passedAt === undefined) this.#watermarks = this.#lastWatermarks;
   }
 
   #setRaw(key: Uint8Array, value: Uint8Array): void {
-    if (
-      this.#passedAt !== undefined ||
-      key[0] !== WATERMARKS.gte[0] ||
-      key[1] !== WATERMARKS.gte[1]
-    )
-      return;
+    if (key[0] !== WATERMARKS.gte[0] || key[1] !== WATERMARKS.gte[1]) return;
     const { namespace, kind } = readWatermarkKey(key);
-    if (this.#parts.namespaces.has(namespace))
-      ((this.#watermarks ??= {})[namespace] ??= {})[kind] = unsealRuns(key, value) ?? [];
+    if (!this.#parts.namespaces.has(namespace)) return;
+    const runs = { ...this.#lastWatermarks?.[namespace], [kind]: unsealRuns(key, value) ?? [] };
+    this.#lastWatermarks = { ...this.#lastWatermarks, [namespace]: runs };
+  }
+
+  /** Whether a version comes after the cut. */
+  isLate(namespace: number, { ms }: Version): boolean {
+    const { atMs, namespaces } = this.#parts.cut;
+    return ms > atMs && namespaces.has(namespace);
   }
 
   #remove(key: Uint8Array, { segment, position }: Origin): void {
     const { source, namespaces } = this.#parts;
-    const address = key[0] === STATE_PREFIX ? this.#voteKey(key) : undefined;
-    if (address !== undefined) this.#emitVote(address, { segment, position, vote: undefined });
-    if (!isDataKey(key) || !namespaces.has(namespaceOfData(key))) return;
-    this.#emit(key, { source, segment, position, kind: 'removed', length: 0, bytes: NO_BYTES });
+    const address = key[0] === STATE_PREFIX ? this.#stateKey(key) : undefined;
+    const removed = {
+      source,
+      segment,
+      position,
+      kind: 'removed',
+      length: 0,
+      bytes: NO_BYTES,
+    } as const;
+    if (address?.kind === STATE_KIND.receipt) this.#emitId(address, removed);
+    else if (address !== undefined) this.#emitVote(address, { segment, position, vote: undefined });
+    else if (isDataKey(key) && namespaces.has(namespaceOfData(key))) this.#emit(key, removed);
   }
 
   #put(logged: Logged): void {
@@ -173,13 +214,13 @@ export class LogReader {
   }
 
   #putRecord(logged: Logged): void {
-    const { source, namespaces, atMs } = this.#parts;
+    const { source, namespaces } = this.#parts;
     const { key, value, place } = logged;
     if (!namespaces.has(namespaceOfData(key)) || this.#copy(logged, logged, { kind: 'stored' }))
       return;
     const { segment, position, head } = place;
     // Only the head of a large value is protected by the frame's checksum.
-    if (head !== undefined && versionOfRecord(head).ms > atMs) return;
+    if (head !== undefined && this.isLate(namespaceOfData(key), versionOfRecord(head))) return;
     const start = head ?? value;
     const version = start.length < RECORD_OVERHEAD.plain ? undefined : versionOfRecord(start);
     this.#emit(key, {
@@ -206,37 +247,86 @@ export class LogReader {
   }
 
   #putState(logged: Logged): void {
-    const address = this.#voteKey(logged.key);
+    const address = this.#stateKey(logged.key);
     if (address === undefined) return;
-    const { kind, namespace, token } = address;
-    const open = kind === STATE_KIND.open ? decodeOpen(logged.key, logged.value) : undefined;
-    const vote =
-      kind === STATE_KIND.head
-        ? decodeHead(logged.key, logged.value)
-        : open && { ballot: open.ballot, version: open.proposal.version };
-    const { segment, position } = logged.place;
-    if (vote === undefined) this.#corruptValues += 1;
-    else if (vote.version.ms <= this.#parts.atMs)
-      this.#emitVote(address, { segment, position, vote });
-    for (const { key, value } of open?.proposal.records ?? []) {
-      const record = { key: encodeDataKey({ namespace, token, key }), value };
-      this.#copy(logged, record, { kind: 'proposed', version: open?.proposal.version });
+    if (address.kind !== STATE_KIND.receipt) {
+      this.#putVote(address, logged);
+      return;
     }
+    const receipt = decodeReceipt(logged.key, logged.value);
+    if (receipt === undefined) this.#corruptValues += 1;
+    else this.#putId(address, receipt, { place: logged.place });
   }
 
-  /** Decodes the key of a head or an open proposal in a chosen namespace. */
-  #voteKey(key: Uint8Array): StateKey | undefined {
+  #putVote(address: StateKey, logged: Logged): void {
+    const { kind, namespace, token } = address;
+    const { place } = logged;
+    const { votes } = this.#parts.cut;
+    const head = kind === STATE_KIND.head ? decodeHead(logged.key, logged.value) : undefined;
+    const open = kind === STATE_KIND.open ? decodeOpen(logged.key, logged.value) : undefined;
+    const found = open === undefined ? head : { ballot: open.ballot, ...open.proposal };
+    if (found === undefined) this.#corruptValues += 1;
+    if (found === undefined || votes === 'none') return;
+    const { ballot, version, ledger } = found;
+    if (votes === 'choose' && this.isLate(namespace, version)) return;
+    const vote = { ballot, version, unfinishedMs: unfinishedMsOf(ledger, open && version) };
+    this.#emitVote(address, { segment: place.segment, position: place.position, vote });
+    if (votes === 'check' || open === undefined) return;
+    for (const { key, value } of open.proposal.records) {
+      const record = { key: encodeDataKey({ namespace, token, key }), value };
+      this.#copy(logged, record, { kind: 'proposed', version });
+    }
+    for (const receipt of open.proposal.receipts)
+      if (generatedIdMs(stateKey(STATE_KIND.receipt, address, receipt.id)) === undefined)
+        this.#putId(address, receipt, { place, proposal: version });
+  }
+
+  /** Emits a receipt as a record with its version and expiry, so that it is merged like a key. */
+  #putId(
+    address: StateKey,
+    receipt: Receipt,
+    { place, proposal }: { readonly place: Place; readonly proposal?: Version },
+  ): void {
+    const { id, version, untilMs: expiresAtMs } = receipt;
+    // The mark of a corrupt receipt has no version.
+    if (version.ms === 0 || this.isLate(address.namespace, version)) return;
+    const value = encodeRestoredId({ partition: address.partition, receipt });
+    const { encoded } = makeRecord(NO_BYTES, { version, tombstone: false, expiresAtMs, value });
+    this.#emitId(
+      { ...address, id },
+      {
+        source: this.#parts.source,
+        segment: place.segment,
+        position: place.position,
+        kind: proposal === undefined ? 'stored' : 'proposed',
+        length: encoded.length,
+        bytes: encoded,
+        version: proposal,
+      },
+    );
+  }
+
+  /** Decodes the key of a head, an open proposal or a user's receipt in a chosen namespace. */
+  #stateKey(key: Uint8Array): StateKey | undefined {
     const address = decodeStateKey(key);
-    const isVote = address?.kind === STATE_KIND.head || address?.kind === STATE_KIND.open;
-    return isVote && this.#parts.namespaces.has(address.namespace) ? address : undefined;
+    if (address === undefined || address.kind === STATE_KIND.pending) return undefined;
+    const isNeeded = address.kind !== STATE_KIND.receipt || generatedIdMs(key) === undefined;
+    return isNeeded && this.#parts.namespaces.has(address.namespace) ? address : undefined;
+  }
+
+  #emitId({ namespace, token, partition, id }: StateKey, event: KeyEvent): void {
+    const subject = { namespace, token, key: new FieldWriter().bytes(partition).raw(id).copy() };
+    const key = encodeSubject(subject, 'id', this.#parts.pieces);
+    this.#parts.sort.add({ key, value: encodeKeyEvent(event) });
   }
 
   #emitVote(address: StateKey, event: Omit<VoteEvent, 'source' | 'kind'>): void {
-    const { sort, source, pieces } = this.#parts;
+    const { sort, source, cut, pieces } = this.#parts;
+    if (cut.votes === 'none') return;
     const { namespace, token, partition } = address;
     const kind = address.kind === STATE_KIND.head ? 'head' : 'open';
     sort.add({
-      key: encodeSubject({ namespace, token, key: partition }, true, pieces),
+      key: encodeSubject({ namespace, token, key: partition }, 'partition', pieces),
       value: encodeVoteEvent({ source, kind, ...event }),
     });
   }
@@ -247,7 +337,7 @@ export class LogReader {
     { key, value }: Pick<Logged, 'key' | 'value'>,
     { kind, version }: Pick<KeyEvent, 'kind' | 'version'>,
   ): boolean {
-    const { source, atMs } = this.#parts;
+    const { source } = this.#parts;
     const record = decodeRecord(key, value);
     if (record === 'unknown-format')
       throw new KvError(
@@ -255,7 +345,7 @@ export class LogReader {
         'the backup has records from a newer version of kv: restore it with that version',
       );
     if (record === 'corrupt') this.#corruptValues += 1;
-    else if (record.version.ms <= atMs) {
+    else if (!this.isLate(namespaceOfData(key), record.version)) {
       const { length } = value;
       const isLarge = length > INLINE_BYTES && !this.#parts.inlined.has(namespaceOfData(key));
       const { segment, savedBytes } = within.place;
@@ -279,7 +369,7 @@ export class LogReader {
   }
 
   #emit(dataKey: Uint8Array, event: KeyEvent): void {
-    const key = encodeSubject(decodeDataKey(dataKey), false, this.#parts.pieces);
+    const key = encodeSubject(decodeDataKey(dataKey), 'key', this.#parts.pieces);
     this.#parts.sort.add({ key, value: encodeKeyEvent(event) });
   }
 }

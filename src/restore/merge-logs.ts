@@ -5,9 +5,11 @@ import type {
   SnapshotKey,
   SnapshotValue,
 } from '../core/backup/snapshot.js';
+import { badUsage, type KvError } from '../core/errors.js';
 import { FieldReader, FieldWriter } from '../core/fields.js';
 import { LIMITS } from '../core/limits.js';
 import type { Namespace } from '../core/metadata/cluster-metadata.js';
+import { partitionText } from '../core/quote-bytes.js';
 import { forgottenAgeAt } from '../core/repair/forgotten-age.js';
 import { SlotMap } from '../core/repair/slot-map.js';
 import { partitionOf, slotOf } from '../core/ring/token.js';
@@ -19,12 +21,14 @@ import type { StoredRecord } from '../core/version/record.js';
 import { assert } from '../stdx/assert.js';
 import { byteText } from '../stdx/byte-text.js';
 import { compareBytes, equalBytes, fromHex, toHex } from '../stdx/bytes.js';
+import { formatDuration } from '../stdx/duration.js';
 import type { Item } from '../stdx/sort/item-format.js';
 import { plainValue, type Origin } from '../store/api/format.js';
 import { damagedPart, type BackupLogs } from './backup-log.js';
 import { BackupOwners } from './backup-owners.js';
 import { ExternalSort } from './external-sort.js';
 import { KeyMerge } from './key-merge.js';
+import { LastVotes } from './last-votes.js';
 import {
   decodeKeyEvent,
   decodeSubject,
@@ -35,8 +39,9 @@ import {
   type Subject,
   type VoteEvent,
 } from './log-events.js';
+import type { LogCut } from './log-reader.js';
 import { PartitionCut, type LoggedVote } from './partition-cut.js';
-import { eventsFile, sortLogs, type ReadParts, type SortedLogs } from './sort-logs.js';
+import { cutOf, eventsFile, sortLogs, type ReadParts, type SortedLogs } from './sort-logs.js';
 import { openSection, pagesOf, SectionWriter } from './spool.js';
 import { VoteHistory } from './vote-history.js';
 import { damagedWork } from './work-folder.js';
@@ -50,6 +55,7 @@ interface MergeOptions extends ReadParts {
 type Tally = Record<keyof KeyCounts, number> & { readonly unreadableKeys: string[] };
 
 const UNREADABLE_KEYS_KEPT = 100;
+const NO_KEY = new Uint8Array(0);
 const WRITE_ORDER_BYTES = 12;
 const WINDOW = { bytes: 32 * 1024 * 1024, keys: 8192 };
 
@@ -94,6 +100,7 @@ export async function mergeLogs(parts: MergeOptions): Promise<Snapshot> {
       whole: whole[at]!,
       unreadableKeys: whole[at]!.unreadableKeys.flatMap((hex) => fromHex(hex) ?? []),
       read: ({ index }) => keysOf(options, index, at),
+      ids: ({ index }) => idsOf(options, index, at),
     })),
     corrupt: sorted.notes
       .map(({ source, corruptValues: values }) => ({ node: backup.logs[source]!.name, values }))
@@ -127,6 +134,11 @@ function sumOf(lists: readonly (readonly Tally[])[], namespaces: readonly Namesp
 /** Names the file of a piece's winning records, with one section for each namespace. */
 function keysFile(piece: number): string {
   return `keys-${piece}`;
+}
+
+/** Names the file of a piece's ids, with the same sections. */
+function idsFile(piece: number): string {
+  return `ids-${piece}`;
 }
 
 /** Names the file with the same records of a streamed backup, by the task that writes them. */
@@ -163,7 +175,7 @@ async function gather(
   return sort;
 }
 
-/** The key or partition whose events are being merged. */
+/** The key, id or partition whose events are being merged. */
 interface Group {
   readonly sortKey: Uint8Array;
   readonly subject: Subject;
@@ -173,15 +185,15 @@ interface Group {
 }
 
 interface PartitionMerge {
-  /** A node that does not own the partition may keep votes that its owners have taken back. */
-  readonly writers: readonly number[];
-  readonly votes: VoteHistory<LoggedVote>;
-  readonly cut: PartitionCut;
+  readonly add: (event: VoteEvent) => void;
+  /** @throws KvError */
+  readonly end: () => void;
 }
 
 class LogMerge {
   readonly #options: MergeOptions;
   readonly #events: number;
+  readonly #cut: LogCut;
   readonly #owners: BackupOwners;
   readonly #sections: ReadonlyMap<number, number>;
   /** By the index of the log. */
@@ -193,14 +205,16 @@ class LogMerge {
   constructor(options: MergeOptions, { events, notes }: SortedLogs) {
     this.#options = options;
     this.#events = events;
+    this.#cut = cutOf(options);
     this.#owners = new BackupOwners(options.backup);
     this.#sections = new Map(options.namespaces.map(({ id }, section) => [id, section]));
-    for (const { source, passedAt, watermarks = {} } of notes) {
+    for (const { source, passedAt, watermarks, lastWatermarks } of notes) {
       this.#passedAt.set(source, passedAt);
-      const maps = Object.entries(watermarks).map(([id, { deleted, expired = [] }]) => {
-        const map = new SlotMap(deleted);
-        for (const run of expired) map.raise(run, run.value);
-        return [Number(id), map] as const;
+      const maps = options.namespaces.map(({ id }) => {
+        const runs = (this.#cut.namespaces.has(id) ? watermarks : lastWatermarks)?.[id];
+        const map = new SlotMap(runs?.deleted);
+        for (const run of runs?.expired ?? []) map.raise(run, run.value);
+        return [id, map] as const;
       });
       this.#watermarks.set(source, new Map(maps));
     }
@@ -216,7 +230,12 @@ class LogMerge {
     const writes = this.#options.backup.isStreamed ? new ExternalSort(folder.scratch) : undefined;
     const tallies = sumOf([], namespaces);
     const file = new SectionWriter(await folder.create(keysFile(piece)), namespaces.length);
+    const ids = new SectionWriter(await folder.create(idsFile(piece)), namespaces.length);
     const finish = async (ended: Group): Promise<void> => {
+      if (ended.subject.kind === 'id') {
+        await this.#keepId(ended, ids);
+        return;
+      }
       const kept = await this.#finish(ended, tallies[ended.section]!);
       if (kept === undefined) return;
       if (file.needsFlush(ended.section)) await file.flush(ended.section);
@@ -239,32 +258,36 @@ class LogMerge {
         }
         const { merge, subject, section } = group;
         if (!(merge instanceof KeyMerge)) {
-          this.#addVote(merge, decodeVoteEvent(value));
+          merge.add(decodeVoteEvent(value));
           continue;
         }
         const event = decodeKeyEvent(value);
         if (event.kind === 'hinted' && namespaces[section]!.mode === 'siblings')
           merge.addHintedSet(await load(this.#options.backup, encodeDataKey(subject), event));
-        else if (event.kind !== 'removed' || !this.#isLate(event)) merge.add(event);
+        else if (event.kind !== 'removed' || !this.#isLate(subject, event)) merge.add(event);
       }
       done += page.length;
       onProgress('merging', done, Math.max(done, total, 1));
     }
     if (group !== undefined) await finish(group);
     await file.commit();
+    await ids.commit();
     await writes?.writeSections(await folder.create(writesFile(piece)), pieces);
     return tallies;
   }
 
-  #addVote({ writers, votes }: PartitionMerge, event: VoteEvent): void {
-    const { source, kind, vote } = event;
-    if (writers.includes(source) && (vote !== undefined || !this.#isLate(event)))
-      votes.add(source, kind, vote && { source, ...vote });
+  async #keepId({ section, merge }: Group, file: SectionWriter): Promise<void> {
+    assert(merge instanceof KeyMerge, 'an id is merged like a key');
+    merge.end();
+    const kept = this.#winnerOf(merge);
+    if (typeof kept !== 'object') return;
+    if (file.needsFlush(section)) await file.flush(section);
+    file.add({ key: NO_KEY, value: encodeKeyEvent(kept) });
   }
 
   /** Whether a removal came after the moment to restore. */
-  #isLate({ source, segment, position }: KeyEvent | VoteEvent): boolean {
-    const passed = this.#passedAt.get(source);
+  #isLate({ namespace }: Subject, { source, segment, position }: KeyEvent | VoteEvent): boolean {
+    const passed = this.#cut.namespaces.has(namespace) ? this.#passedAt.get(source) : undefined;
     return passed !== undefined && (segment - passed.segment || position - passed.position) >= 0;
   }
 
@@ -282,8 +305,10 @@ class LogMerge {
     const { backup, atMs = backup.upToMs, crossesPlan = false } = this.#options;
     const { settings } = backup.metadata;
     const { writers, voters, needed } = this.#owners.of(namespace, subject.token);
+    // Repair does not compare receipts, so no watermark says that an owner had one.
+    const watermarks = subject.kind === 'id' ? undefined : this.#watermarks;
     const watermarkOf = (source: number): number =>
-      this.#watermarks.get(source)?.get(namespace.id)?.at(slotOf(subject.token)) ?? 0;
+      watermarks?.get(source)?.get(namespace.id)?.at(slotOf(subject.token)) ?? 0;
     const formerWatermarkOf = crossesPlan ? watermarkOf : undefined;
     const owners = writers.map((source) => ({
       source,
@@ -295,26 +320,56 @@ class LogMerge {
       const staleHintMs = Math.max(watermarkMs, atMs - forgottenAgeAt(settings, atMs));
       return new KeyMerge({ owners, needed, staleHintMs, cut: undefined, formerWatermarkOf });
     }
-    if (!subject.isVote) {
+    if (subject.kind !== 'partition') {
+      const { kind, key } = subject;
+      const partition = kind === 'id' ? new FieldReader(key).bytes() : partitionOf(key);
       // Across a plan the voters are unknown. The committed records are enough, because the
       // backup has settled every proposal from before its own time.
-      const cut = crossesPlan ? undefined : this.#cuts.get(byteText(partitionOf(subject.key)));
+      const cut = crossesPlan ? undefined : this.#cuts.get(byteText(partition));
       // A hint holds only one record of a transaction, and the votes hold all of them.
       return new KeyMerge({ owners, needed, staleHintMs: Infinity, cut, formerWatermarkOf });
     }
-    const settledMs = atMs - settings.clockSkewMaxMs - LIMITS.clientTotalMs;
+    return this.#votesOf(subject, namespace, watermarkMs);
+  }
+
+  #votesOf(subject: Subject, namespace: Namespace, watermarkMs: number): PartitionMerge {
+    const { backup, atMs = backup.upToMs, crossesPlan = false } = this.#options;
+    const { writers, voters } = this.#owners.of(namespace, subject.token);
+    // A node that does not own the partition may keep votes that its owners have taken back.
+    const counts = ({ source }: VoteEvent): boolean => writers.includes(source);
+    if (this.#cut.votes === 'check') {
+      const last = new LastVotes({ atMs: this.#cut.atMs, watermarkMs, voters: voters.length });
+      return {
+        add: (event) => {
+          if (crossesPlan || counts(event)) last.add(event);
+        },
+        end: () => {
+          const ms = last.unfinishedMs();
+          if (ms !== undefined)
+            throw unfinishedAt(partitionText(namespace.name, subject.key), this.#cut.atMs - ms);
+        },
+      };
+    }
+    const settledMs = atMs - backup.metadata.settings.clockSkewMaxMs - LIMITS.clientTotalMs;
     const cut = new PartitionCut({ voters, settledMs, watermarkMs });
+    const votes = new VoteHistory<LoggedVote>(settledMs);
     this.#cuts.set(byteText(subject.key), cut);
-    return { writers, votes: new VoteHistory(settledMs), cut };
+    return {
+      add: (event) => {
+        const { source, kind, vote } = event;
+        if (counts(event) && (vote !== undefined || !this.#isLate(subject, event)))
+          votes.add(source, kind, vote && { source, ...vote });
+      },
+      end: () => {
+        for (const vote of votes.standing()) cut.add(vote);
+      },
+    };
   }
 
   /** Returns the record to restore, or counts why there is none. */
   async #finish({ subject, section, merge }: Group, tally: Tally): Promise<KeyEvent | undefined> {
-    if (!(merge instanceof KeyMerge)) {
-      for (const vote of merge.votes.standing()) merge.cut.add(vote);
-      return undefined;
-    }
     merge.end();
+    if (!(merge instanceof KeyMerge)) return undefined;
     if (merge.isUnreadable()) {
       tally.unreadable += 1;
       if (tally.unreadable <= UNREADABLE_KEYS_KEPT) tally.unreadableKeys.push(toHex(subject.key));
@@ -345,6 +400,23 @@ class LogMerge {
     const bytes = recordOfSet(dataKey, { clock: set.clock, values, receipts: [] }).encoded;
     return { source: 0, segment: 0, position: 0, kind: 'stored', length: bytes.length, bytes };
   }
+}
+
+function unfinishedAt(partition: string, ageMs: number): KvError {
+  return badUsage(
+    `--at: the backups do not show how a transaction in ${partition} ended: choose a moment at least ${formatDuration(Math.ceil((ageMs + 1) / 1000) * 1000)} earlier, or a backup's own time`,
+  );
+}
+
+async function* idsOf(
+  { backup, namespaces, folder }: MergeOptions,
+  piece: number,
+  section: number,
+): AsyncGenerator<Uint8Array, void, undefined> {
+  const run = await openSection(folder, idsFile(piece), { section, sections: namespaces.length });
+  if (run === undefined) return;
+  for await (const page of pagesOf([run]))
+    for (const { value } of page) yield (await load(backup, NO_KEY, decodeKeyEvent(value))).value;
 }
 
 async function* keysOf(

@@ -2,7 +2,7 @@ import type { OnProgress } from '../core/backup/snapshot.js';
 import type { Namespace } from '../core/metadata/cluster-metadata.js';
 import { framesOf, type BackupLogs, type SegmentName } from './backup-log.js';
 import { ExternalSort } from './external-sort.js';
-import { joinNotes, LogReader, type LogNotes } from './log-reader.js';
+import { joinNotes, LogReader, type LogCut, type LogNotes } from './log-reader.js';
 import type { TaskRunner } from './task-runner.js';
 import type { WorkFolder } from './work-folder.js';
 
@@ -26,6 +26,18 @@ export interface SortedLogs {
   readonly events: number;
   /** By the index of the log, ascending. */
   readonly notes: readonly LogNotes[];
+}
+
+/** Returns the version time at which the logs are cut, and the namespaces that it applies to. */
+export function cutOf({ backup, namespaces, atMs }: ReadParts): LogCut {
+  const { cutMs = Infinity } = backup;
+  // In the other modes, an acknowledged write may have a later version than any node's clock.
+  const cut = namespaces.filter(({ mode }) => atMs !== undefined || mode === 'serial');
+  return {
+    atMs: Math.min(atMs ?? Infinity, cutMs),
+    namespaces: new Set(cut.map(({ id }) => id)),
+    votes: backup.cutMs === undefined ? 'choose' : atMs === undefined ? 'none' : 'check',
+  };
 }
 
 /** Names the file in which a task leaves its sorted events, with one section for each piece. */
@@ -80,7 +92,8 @@ async function* segmentsOf(
 }
 
 async function sortSegments(parts: ReadParts, task: number): Promise<SortedLogs> {
-  const { backup, atMs = Infinity, pieces, folder, runner, onProgress } = parts;
+  const { backup, pieces, folder, runner, onProgress } = parts;
+  const cut = cutOf(parts);
   const namespaces = new Set(parts.namespaces.map(({ id }) => id));
   // The merge needs every replica's siblings, in the order of the keys.
   const sets = parts.namespaces.filter(({ mode }) => backup.isStreamed && mode === 'siblings');
@@ -93,7 +106,7 @@ async function sortSegments(parts: ReadParts, task: number): Promise<SortedLogs>
   const notes: LogNotes[] = [];
   for await (const { source, segments } of segmentsOf(parts, task)) {
     const log = backup.logs[source]!;
-    const logReader = new LogReader({ source, sort, namespaces, inlined, atMs, pieces });
+    const logReader = new LogReader({ source, sort, namespaces, inlined, cut, pieces });
     for (const segment of segments) {
       for await (const { frame, reader } of framesOf(log, segment)) {
         await logReader.add(frame, reader, segment);

@@ -15,7 +15,7 @@ export function grpcRestoreCalls(caller: Pick<Connection, 'unary'>): RestoreCall
     },
     load: async (batch, timeoutMs) => {
       const { LOAD_METHOD } = await import('./wire/load-message.js');
-      const request = { ...batch, version: versionToBytes(batch.version) };
+      const request = { ...batch, ids: batch.ids ?? [], version: versionToBytes(batch.version) };
       await caller.unary(LOAD_METHOD, request, timeoutMs);
     },
   };

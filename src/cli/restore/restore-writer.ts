@@ -80,6 +80,15 @@ export class RestoreWriter {
     }
   }
 
+  /** Sends the ids of a serial namespace. @throws KvError */
+  async writeIds(
+    header: Omit<LoadBatch, 'records'>,
+    all: AsyncIterable<Uint8Array>,
+  ): Promise<void> {
+    for await (const ids of this.#batches(all, ({ length }) => length))
+      await this.call((calls) => calls.load({ records: [], ids, ...header }, LOAD_MS));
+  }
+
   /** Returns the keys that have a target. */
   async #send(
     { namespaceIds, ...header }: BatchTarget,

@@ -121,6 +121,8 @@ async function writePiece(task: ShareTask, piece: Piece): Promise<number> {
       onKeys,
     });
   }
+  for (const [at, { ids }] of snapshot.namespaces.entries())
+    await writer.writeIds({ clusterId, namespaceId: targets[at]!.id, version, epoch }, ids(piece));
   return written;
 }
 

@@ -11,6 +11,7 @@ import {
   listOf,
   mapOf,
   objectOf,
+  optional,
   orUndefined,
   text,
   unread,
@@ -57,6 +58,11 @@ export interface BackupSummary {
   readonly id: string;
   /** The backup holds the writes acknowledged before this time, and may hold later ones. */
   readonly upToMs: number;
+  /**
+   * A restore takes the serial records and ids with versions up to this time, which are whole
+   * transactions. Absent before metadata format 12. See node/backup/CUT.md.
+   */
+  readonly cutMs?: number | undefined;
   /** Retention deletes only scheduled backups. */
   readonly isScheduled: boolean;
   /** The namespaces that may be restored. The segments hold the records of all namespaces. */
@@ -315,6 +321,7 @@ const readHead: Read<ManifestHead> = (reader) =>
 const readSummary: Read<Omit<BackupSummary, 'metadata'>> = objectOf({
   id: text,
   upToMs: count,
+  cutMs: optional(count),
   isScheduled: flag,
   namespaces: listOf(text),
   parts: listOf(

@@ -3,7 +3,7 @@ import type { Requester } from '../security/requester.js';
 import type { Stamp, Version } from '../version/version.js';
 import type { WorkerProgress } from '../views/job-views.js';
 
-/** The most records in one `load`. */
+/** The most records, and the most ids, in one `load`. */
 export const LOAD_RECORDS_MAX = 1024;
 /** The low bits of a restored version's writer, which number the siblings of a key. */
 export const SIBLING_BITS = 16;
@@ -50,6 +50,8 @@ export interface LoadBatch {
    */
   readonly version: Version;
   readonly records: readonly LoadedRecord[];
+  /** Each is an encoded `RestoredId`. */
+  readonly ids?: readonly Uint8Array[] | undefined;
   /** The epoch at which the cluster recorded the restore, if it did. */
   readonly epoch?: number | undefined;
 }

@@ -58,6 +58,8 @@ export interface NamespaceSnapshot {
   readonly unreadableKeys: readonly Uint8Array[];
   /** Yields a piece's keys in scan order: by token, then by key. */
   readonly read: (piece: Piece) => AsyncIterable<SnapshotKey>;
+  /** Yields a piece's unexpired ids of serial writes, each as an encoded `RestoredId`. */
+  readonly ids: (piece: Piece) => AsyncIterable<Uint8Array>;
 }
 
 /** The content of a backup at one moment. */

@@ -101,6 +101,17 @@ export function decodeLedger(bytes: Uint8Array | undefined): Ledger {
   return ledger;
 }
 
+/**
+ * Returns the time of the oldest thing that a vote leaves unfinished: its proposal if that is `open`,
+ * or an intent that is no reservation.
+ */
+export function unfinishedMsOf(ledger: Uint8Array | undefined, open?: Version): number | undefined {
+  let oldestMs = open?.ms;
+  for (const { decider, version } of decodeLedger(ledger).intents)
+    if (decider !== undefined) oldestMs = Math.min(version.ms, oldestMs ?? Infinity);
+  return oldestMs;
+}
+
 /** Whether two intents are the same one. */
 export function isSameIntent(a: Intent, b: Intent | undefined): boolean {
   return b !== undefined && compareVersions(a.version, b.version) === 0;

@@ -2,6 +2,7 @@ import type { BackupSpec } from '../../core/backup/backup-spec.js';
 import type { BackupJobView } from '../../core/backup/backup-views.js';
 import { encodeManifest, type AbsentNode, type BackupSummary } from '../../core/backup/manifest.js';
 import { KvError } from '../../core/errors.js';
+import { isAvailable } from '../../core/features.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { clusterViewOf, type ClusterView } from '../../core/metadata/cluster-view.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
@@ -21,6 +22,7 @@ import type { StandingEnv } from './backup-standing.js';
 import { coverageProblem } from './coverage.js';
 import { isLaterTerm, isLoss, type DriverTerm, type PartRequest } from './part-messages.js';
 import { Participant } from './participant.js';
+import { sealAtCut } from './seal-at-cut.js';
 
 const NODES_AT_ONCE = 32;
 /** The longest wait grows with the nodes, so the driver sends about 100 polls a second at most. */
@@ -249,12 +251,15 @@ export class BackupJob {
     const security = hasUsers ? securityOf(rest) : { ...securityOf(undefined), stage, revocations };
     const metadata = { ...rest, security };
     this.#view = view;
-    await this.#requireEach({ id, step: 'prepare', driver: this.#env.ownId, order: spec });
-    await this.#settle();
-    this.#stopped.signal.throwIfAborted();
-    await this.#requireEach({ id, step: 'seal', placementEpoch: metadata.placementEpoch });
+    const hasCut = isAvailable(metadata.settings, 'transactions');
+    const isCut = hasCut && this.#namespaces.some(({ mode }) => mode === 'serial');
+    await this.#requireEach({ id, step: 'prepare', driver: this.#env.ownId, order: spec, isCut });
+    const clocks = [...this.#participants.values()].map(({ reply }) => reply.state?.clockMs ?? 0);
+    const cutMs = hasCut ? Math.max(Math.floor(this.#upToMs), ...clocks) : undefined;
+    await this.#sealAll(metadata.placementEpoch, isCut ? cutMs : undefined);
     return {
       id,
+      cutMs,
       upToMs: this.#upToMs,
       isScheduled,
       namespaces: this.#namespaces.map(({ name }) => name),
@@ -267,10 +272,41 @@ export class BackupJob {
     };
   }
 
+  async #sealAll(placementEpoch: number, cutMs: number | undefined): Promise<void> {
+    const { id } = this;
+    const send = (request: PartRequest): Promise<void> => {
+      this.#stopped.signal.throwIfAborted();
+      return this.#requireEach(request);
+    };
+    const seal = (round: number): Promise<void> =>
+      send({ id, step: 'seal', placementEpoch, round });
+    if (cutMs === undefined) {
+      await this.#settle();
+      await seal(1);
+      return;
+    }
+    const serial = this.#namespaces.filter(({ mode }) => mode === 'serial');
+    const namespaces = serial.map((one) => ({ id: one.id, name: one.name }));
+    await sealAtCut({
+      clock: this.#env.clock,
+      seal,
+      pass: async () => {
+        await send({ id, step: 'cut', cutMs, namespaces });
+        return [...this.#participants.values()];
+      },
+      giveUp: async (nodes) => {
+        for (const one of nodes)
+          this.#leaveOut(one, one.reply.state?.barrier?.obstacle ?? 'is late');
+        await eachAtOnce(nodes, NODES_AT_ONCE, (one) => this.#abortPart(one));
+        this.#checkCoverage();
+      },
+    });
+  }
+
   /**
-   * Decides the open proposals of serial namespaces before the seal. An acknowledged serial write
-   * may exist only as votes, which a replica can drop before it seals. Meanwhile the parts are
-   * polled, so that they do not give up their driver.
+   * Decides the open proposals of a backup without a cut. An acknowledged serial write may exist only
+   * as votes, which a replica can drop before it seals. Meanwhile the parts are polled, so that they
+   * do not give up their driver.
    */
   async #settle(): Promise<void> {
     const { clock, settle, log } = this.#env;

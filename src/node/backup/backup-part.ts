@@ -7,6 +7,7 @@ import {
   type Manifest,
 } from '../../core/backup/manifest.js';
 import { badUsage, KvError } from '../../core/errors.js';
+import { isAvailable } from '../../core/features.js';
 import type { ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
 import type { MetadataLog } from '../../core/metadata/metadata-log.js';
 import { userNamespaces } from '../../core/metadata/restart-lease.js';
@@ -14,10 +15,11 @@ import { PACE } from '../../core/pace-limits.js';
 import type { BackupFiles, Retention, Transfer } from '../../env/backup-files.js';
 import type { NodeEnv } from '../../env/env.js';
 import { pause } from '../../env/pause.js';
-import type { SealedLog, SegmentHold } from '../../env/storage.js';
+import type { LogUpkeep, PendingSeal, SealedLog, SegmentHold } from '../../env/storage.js';
 import { Pacer, type PacerEnv } from '../../pacing/pacer.js';
 import { asError } from '../../stdx/as-error.js';
 import { utf8Encode } from '../../stdx/bytes.js';
+import type { Cut, CutBarrier } from '../serial/cut-barrier.js';
 import type { ContextParts, MetadataService } from '../services.js';
 import { ownBackups } from './own-backups.js';
 import {
@@ -37,14 +39,20 @@ import { copySegments, linkSegments, type Destination } from './store-segments.j
  */
 const RETRY = { share: 0.1, maxMs: 300_000, afterRestartMs: 120_000, everyMs: 5000 };
 
-export interface PartEnv extends ContextParts<'ownId' | 'log'>, PacerEnv {
+/** What a part needs to seal the log, with everything up to the backup's cut. */
+export interface CutEnv extends Pick<LogUpkeep, 'seal' | 'beginSeal'> {
+  /** Reads the hybrid clock. */
+  readonly clockMs: () => number;
+  readonly barrier: (cut: Cut) => CutBarrier;
+}
+
+export interface PartEnv extends ContextParts<'ownId' | 'log'>, PacerEnv, CutEnv {
   readonly name: string;
   readonly audit?: NodeEnv['audit'];
   readonly files: BackupFiles;
   readonly records: PartRecordFile;
   readonly metadata: Pick<MetadataService, 'current'>;
   readonly metadataLog: () => MetadataLog;
-  readonly seal: () => Promise<SealedLog>;
   readonly onLogDamage: (segment: number) => void;
 }
 
@@ -57,8 +65,8 @@ interface PartSpec {
 /**
  * This node's part of one backup. Its steps run one at a time, and none runs after a failure.
  *
- * A part never seals again. Its record, its manifest and its hold outlast a restart, so it goes on
- * with the same segments, and the backup keeps its point in time.
+ * A part never seals again once it stores. Its record, its manifest and its hold outlast a restart,
+ * so it goes on with the same segments, and the backup keeps its point in time.
  */
 export class BackupPart {
   readonly id: string;
@@ -76,6 +84,10 @@ export class BackupPart {
   #queued = 0;
   #failure: Error | undefined;
   #hold: SegmentHold | undefined;
+  #pending: PendingSeal | undefined;
+  #clockMs: number | undefined;
+  #barrier: CutBarrier | undefined;
+  #round = 0;
   #sealed:
     | (Pick<SealedLog, 'segments'> & { readonly metadata?: ClusterMetadata | undefined })
     | undefined;
@@ -128,6 +140,8 @@ export class BackupPart {
       ticks: this.#ticks,
       epoch: this.#sealed?.metadata?.epoch ?? 0,
       absent: this.#absent ?? [],
+      clockMs: this.#clockMs,
+      barrier: this.#barrier?.state(),
     };
     return { ...this.#progress, state };
   }
@@ -143,19 +157,34 @@ export class BackupPart {
     if (this.#stage !== 'prepared') await this.#save();
   }
 
-  prepare(previous: BackupPart | undefined): Promise<void> {
+  prepare(previous: BackupPart | undefined, isCut: boolean): Promise<void> {
     this.#previous = previous?.idle();
+    if (isCut) this.#pending = this.#env.beginSeal();
+    this.#clockMs = this.#env.clockMs();
     return this.#queueStep(async () => {
       for (const { place, transfer } of this.#destinations)
         await this.#env.files.prepare(place, transfer);
     });
   }
 
-  seal(placementEpoch: number): Promise<void> {
+  /** Resolves when this node has nothing unfinished from before the cut. */
+  cut(cut: Cut): Promise<void> {
+    if (this.#queued > 0 || this.#stage !== 'prepared') return this.#steps;
+    return this.#queueStep(() =>
+      (this.#barrier ??= this.#env.barrier(cut)).pass(this.#stopped.signal),
+    );
+  }
+
+  seal(placementEpoch: number, round = 1): Promise<void> {
     const { seal, clock } = this.#env;
     return this.#queueStep(async () => {
-      if (this.#sealed !== undefined || this.#stage !== 'prepared') return;
-      const { segments } = (this.#hold = await seal());
+      if (round <= this.#round || this.#stage !== 'prepared') return;
+      this.#round = round;
+      await this.#hold?.release();
+      const { segments } = (this.#hold = await seal(this.#pending));
+      if (this.#pending?.isWhole === false)
+        this.#progress.unfit =
+          'could not keep the values that changed as the backup began, because its disk is full or damaged';
       const metadata = this.#env.metadata.current()?.metadata;
       this.#sealed = { segments, metadata };
       // Under a later placement, the node may have cleared ranges that the manifest assigns to it.
@@ -172,6 +201,7 @@ export class BackupPart {
     if (this.#stage !== 'prepared') return;
     this.#stage = 'loading';
     void this.#queueStep(async () => {
+      await this.#endCut();
       const manifest = this.#manifestOf(outline);
       await this.#previous;
       for (const { place, transfer } of this.#destinations)
@@ -284,6 +314,16 @@ export class BackupPart {
       throw badUsage('the log was not sealed for this backup');
     this.#checkNamespaces(summary);
     const { segments, metadata: own } = this.#sealed;
+    // Without a cut, a transaction across partitions could be restored in part.
+    if (
+      summary.cutMs === undefined &&
+      own !== undefined &&
+      isAvailable(own.settings, 'transactions')
+    )
+      throw new KvError(
+        'KV_EPOCH_CHANGED',
+        'the upgrade was finished as the backup began; try again',
+      );
     const { members } = own?.epoch === summary.metadata.epoch ? own : summary.metadata;
     // Compression may have begun after the driver's snapshot. The part must state its format.
     const minFormat = Math.max(summary.metadata.minFormat, own?.minFormat ?? 0);
@@ -356,8 +396,14 @@ export class BackupPart {
     });
   }
 
-  #release(): Promise<void> {
-    return this.#warnIfFailed(this.#hold?.release());
+  async #release(): Promise<void> {
+    await Promise.all([this.#endCut(), this.#warnIfFailed(this.#hold?.release())]);
+  }
+
+  #endCut(): Promise<void> {
+    this.#barrier?.close();
+    this.#barrier = undefined;
+    return this.#warnIfFailed(this.#pending?.end());
   }
 
   async #warnIfFailed(work: Promise<void> | undefined): Promise<void> {

@@ -15,7 +15,7 @@ import { joinedView } from '../joined-view.js';
 import type { AdminForwarder } from '../reports/admin-forwarder.js';
 import type { NodeContext } from '../services.js';
 import { BackupJob, type JobEnv, type JobSpec } from './backup-job.js';
-import type { BackupPart } from './backup-part.js';
+import type { BackupPart, CutEnv } from './backup-part.js';
 import { BackupScheduler, type SchedulerEnv } from './backup-scheduler.js';
 import { pollParts, type NamedNode } from './backup-standing.js';
 import {
@@ -46,10 +46,8 @@ const BEGIN_AGAIN = { times: 3, withinMs: 600_000, waitMs: 60_000, pollMs: 500 }
 export interface BackupEnv
   extends
     NodeContext,
-    Pick<
-      PartServerEnv,
-      'files' | 'seal' | 'onLogDamage' | 'unfit' | 'persistedHold' | 'metadataLog'
-    > {
+    Pick<PartServerEnv, 'files' | 'onLogDamage' | 'unfit' | 'persistedHold' | 'metadataLog'>,
+    CutEnv {
   readonly settle: JobEnv['settle'];
   readonly refusal: SchedulerEnv['refusal'];
   readonly forwarder: Pick<AdminForwarder, 'forward'>;

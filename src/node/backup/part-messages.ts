@@ -18,6 +18,7 @@ import {
 } from '../../core/metadata/json-reader.js';
 import type { Retention } from '../../env/backup-files.js';
 import { utf8Encode } from '../../stdx/bytes.js';
+import type { BarrierState, Cut } from '../serial/cut-barrier.js';
 
 /** Steps travel between nodes as admin calls with this method name. */
 export const PART_METHOD = 'BackupPart';
@@ -34,21 +35,34 @@ export function isLaterTerm(a: DriverTerm, b: DriverTerm): boolean {
 }
 
 /** One step of a node's part in a backup. A `poll` without a `lead` only asks for the state. */
-export type PartRequest = { readonly id: string; readonly lead?: DriverTerm | undefined } & (
-  | { readonly step: 'prepare'; readonly driver: NodeId; readonly order: BackupSpec }
-  | { readonly step: 'seal'; readonly placementEpoch: number }
-  /** `outline` is an encoded manifest without segments. It has no members if the node has that epoch. */
-  | { readonly step: 'store'; readonly outline: string }
-  | { readonly step: 'poll' | 'abort' }
-  /** `absent` includes the nodes that were left out after the outline was sent. */
-  | { readonly step: 'commit'; readonly absent: readonly AbsentNode[] }
-  /** `keptFromMs` is the highest that any node replied, for each directory of the order. */
-  | {
-      readonly step: 'prune';
-      readonly retention: Retention;
-      readonly keptFromMs?: readonly number[] | undefined;
-    }
-);
+export type PartRequest = { readonly id: string; readonly lead?: DriverTerm | undefined } &
+  /** With `isCut`, the node keeps the values that are replaced from now until its seal. */
+  (
+    | {
+        readonly step: 'prepare';
+        readonly driver: NodeId;
+        readonly order: BackupSpec;
+        readonly isCut?: boolean | undefined;
+      }
+    | ({ readonly step: 'cut' } & Cut)
+    /** A higher `round` replaces the earlier seal. */
+    | {
+        readonly step: 'seal';
+        readonly placementEpoch: number;
+        readonly round?: number | undefined;
+      }
+    /** `outline` is an encoded manifest without segments. It has no members if the node has that epoch. */
+    | { readonly step: 'store'; readonly outline: string }
+    | { readonly step: 'poll' | 'abort' }
+    /** `absent` includes the nodes that were left out after the outline was sent. */
+    | { readonly step: 'commit'; readonly absent: readonly AbsentNode[] }
+    /** `keptFromMs` is the highest that any node replied, for each directory of the order. */
+    | {
+        readonly step: 'prune';
+        readonly retention: Retention;
+        readonly keptFromMs?: readonly number[] | undefined;
+      }
+  );
 
 /** The state of a node's part, which is the reply to every step. */
 export interface PartReply extends PartProgress {
@@ -82,6 +96,10 @@ export interface PartState {
   readonly epoch: number;
   /** The nodes that the committed manifest leaves out. */
   readonly absent: readonly AbsentNode[];
+  /** The node's hybrid clock at the step `prepare`. */
+  readonly clockMs?: number | undefined;
+  /** Present from the step `cut` until the part is stored. */
+  readonly barrier?: BarrierState | undefined;
 }
 
 export const NOTHING_YET: PartReply = {
@@ -94,7 +112,7 @@ export const NOTHING_YET: PartReply = {
   isStored: false,
 };
 
-const STEPS = ['prepare', 'seal', 'store', 'poll', 'commit', 'abort', 'prune'] as const;
+const STEPS = ['prepare', 'cut', 'seal', 'store', 'poll', 'commit', 'abort', 'prune'] as const;
 
 export function encodePartMessage(message: PartRequest | PartReply): Uint8Array {
   return utf8Encode(canonicalJson(message));
@@ -114,10 +132,14 @@ function readStep(reader: JsonReader, id: string): PartRequest {
     case 'prepare': {
       const spec = readBackupSpec(reader.field('order'));
       checkBackupSpec(spec);
-      return { id, step, order: spec, driver: reader.field('driver').text() };
+      return { id, step, order: spec, ...reader.pick({ driver: text, isCut: orUndefined(flag) }) };
+    }
+    case 'cut': {
+      const namespaces = listOf(objectOf({ id: count, name: text }));
+      return { id, step, ...reader.pick({ cutMs: count, namespaces }) };
     }
     case 'seal':
-      return { id, step, placementEpoch: reader.field('placementEpoch').count() };
+      return { id, step, ...reader.pick({ placementEpoch: count, round: orUndefined(count) }) };
     case 'store':
       return { id, step, outline: reader.field('outline').text(LIMITS.peerReceiveBytes) };
     case 'prune': {
@@ -162,6 +184,8 @@ function readState(reader: JsonReader): PartState {
     ticks: count,
     epoch: count,
     absent: readAbsentNodes,
+    clockMs: orUndefined(count),
+    barrier: orUndefined((one) => one.pick({ isPassed: flag, changes: count, obstacle: text })),
   });
 }
 

@@ -101,7 +101,8 @@ export class PartServer {
         await this.#wait(part.abort('the backup was aborted'));
       return NOTHING_YET;
     }
-    if (request.step === 'seal') await part.seal(request.placementEpoch);
+    if (request.step === 'cut') await this.#wait(part.cut(request));
+    if (request.step === 'seal') await part.seal(request.placementEpoch, request.round);
     if (request.step === 'store') part.store(request.outline);
     if (request.step === 'commit' && part.stage !== 'committed')
       this.#commitTerm = part.driverTerm.term;
@@ -140,6 +141,7 @@ export class PartServer {
     driver,
     order,
     lead,
+    isCut = false,
   }: Extract<PartRequest, { step: 'prepare' }>): Promise<PartReply> {
     if (lead === undefined) throw badUsage('a backup needs a driver');
     const reason = this.#env.unfit();
@@ -157,7 +159,7 @@ export class PartServer {
     this.#commitTerm = undefined;
     this.#recordStep(driver);
     this.#env.tasks.spawn('backup part', () => this.#watch(part));
-    await part.prepare(previous);
+    await part.prepare(previous, isCut);
     return part.reply(true);
   }
 

@@ -51,6 +51,7 @@ import { notJoined } from '../joined-view.js';
 import type { ContextParts } from '../services.js';
 import { decideRestore, restoredNamespace } from './restore-changes.js';
 import { RestoreWorkers } from './restore-workers.js';
+import { writeRestoredIds } from './restored-ids.js';
 import { writeRestored, type RestoredRecord, type RestoredRunsParts } from './restored-runs.js';
 
 interface RestoreParts
@@ -136,10 +137,10 @@ export class RestoreService implements RestoreCalls {
 
   async load(batch: LoadBatch, remainingMs: number): Promise<void> {
     const { coordinator, clock, meter } = this.#parts;
-    const { clusterId, namespaceId, version, records } = batch;
+    const { clusterId, namespaceId, version, records, ids = [] } = batch;
     if (clusterId !== this.#metadata().clusterId)
       throw new KvError('KV_CLUSTER_MISMATCH', 'the endpoints belong to different clusters');
-    checkRecords(records);
+    checkBatch(batch);
     // A namespace's id is the epoch that created it.
     await this.#catchUp(Math.max(namespaceId, batch.epoch ?? 0), remainingMs);
     const namespace = restoredNamespace(this.#metadata(), namespaceId);
@@ -155,6 +156,8 @@ export class RestoreService implements RestoreCalls {
         clock.monotonicMs() + remainingMs,
       ),
     );
+    if (ids.length > 0)
+      await writeRestoredIds(coordinator.context, { namespace, ids }, remainingMs / 2);
     // The rest of a longer time is the wait for other replicas.
     meter.worked('restore', Math.max(startMs, clock.monotonicMs() - BUDGET.debtMs));
     this.#loaded.inc(records.length);
@@ -226,9 +229,10 @@ function checkChange({
     throw badUsage(`worker ${worker} of ${workers} is out of range`);
 }
 
-function checkRecords(records: readonly LoadedRecord[]): void {
-  if (records.length > LOAD_RECORDS_MAX)
-    throw badUsage(`a batch has ${records.length} records, the limit is ${LOAD_RECORDS_MAX}`);
+function checkBatch({ records, ids = [] }: LoadBatch): void {
+  const count = Math.max(records.length, ids.length);
+  if (count > LOAD_RECORDS_MAX)
+    throw badUsage(`a batch has ${count} records, the limit is ${LOAD_RECORDS_MAX}`);
   for (const { sibling, expiresAtMs = 1 } of records)
     if (sibling >= 2 ** SIBLING_BITS || expiresAtMs < 1 || expiresAtMs >= EXPIRY_END_MS)
       throw badUsage("a record's expiry or sibling index is out of range");

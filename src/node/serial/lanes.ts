@@ -130,6 +130,9 @@ export class Lanes {
   /** Called after a change of a lane whose last vote had a ledger. */
   onLedger: ((lane: Lane) => void) | undefined;
 
+  /** Called after every change of a lane. */
+  readonly watchers = new Set<(lane: Lane) => void>();
+
   /** The lanes whose head has a ledger. */
   get pending(): ReadonlySet<Lane> {
     return this.#pending;
@@ -196,6 +199,7 @@ export class Lanes {
     if (head !== undefined && !isAbove(lane.promised, head.ballot)) lane.promised = head.ballot;
     if (open === undefined && lane.damagedBelow === undefined) this.#unsettled.delete(lane);
     else this.#unsettled.set(lane, nowMs);
+    if (this.watchers.size > 0) for (const watcher of this.watchers) watcher(lane);
     if (hadLedger) this.onLedger?.(lane);
   }
 

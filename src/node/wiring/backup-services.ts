@@ -10,13 +10,13 @@ import type { SerialServices } from './serial-services.js';
 
 interface BackupParts extends Pick<BackupEnv, 'forwarder' | 'metadataLog'> {
   readonly recovery: Pick<Recovery, 'isOver'>;
-  readonly serial: Pick<SerialServices, 'handover'>;
+  readonly serial: Pick<SerialServices, 'handover' | 'barrier'>;
 }
 
 /** Builds the backup service. Returns undefined on a node without access to backup directories. */
 export function wireBackup(
   node: NodeContext,
-  { store, options }: OpenedNode,
+  { store, hlc, options }: OpenedNode,
   { forwarder, metadataLog, recovery, serial }: BackupParts,
 ): BackupService | undefined {
   const files = options.backupFiles;
@@ -30,7 +30,10 @@ export function wireBackup(
     forwarder,
     metadataLog,
     refusal: () => node.readiness.notReady() ?? clockSkewError(node),
-    seal: () => upkeep.seal(),
+    seal: (pending) => upkeep.seal(pending),
+    beginSeal: () => upkeep.beginSeal(),
+    clockMs: () => hlc.read().ms,
+    barrier: serial.barrier,
     onLogDamage: (segment) => upkeep.markDamaged(segment),
     persistedHold: () => upkeep.persistedHold(),
     unfit: () => {
@@ -64,7 +67,7 @@ function clockSkewError({ name, liveness, metadata }: NodeContext): KvError | un
   );
 }
 
-/** Finishes open serial proposals as a purge does: without fencing ballots or copying state. */
+/** Finishes open serial proposals as a purge does, for a backup before metadata format 12. */
 function settleForBackup(
   { metadata, tasks }: NodeContext,
   serial: BackupParts['serial'],

@@ -169,7 +169,8 @@ async function fillStore(
   };
   // Each further round has fewer logs.
   for (;;) {
-    const backup = { id: summary.id, upToMs: summary.upToMs, metadata, logs: [...logs] };
+    const { id, upToMs, cutMs } = summary;
+    const backup = { id, upToMs, cutMs, metadata, logs: [...logs] };
     checkCoverage(backup);
     const own = backup.logs.find((log) => log.name === name);
     if (own === undefined) break;

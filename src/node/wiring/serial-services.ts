@@ -10,6 +10,7 @@ import { BallotGate } from '../serial/ballot-gate.js';
 import { CommitLists } from '../serial/commit-lists.js';
 import { CommitQueue } from '../serial/commit-queue.js';
 import { ContendedPartitions } from '../serial/contended-partitions.js';
+import { CutBarrier, type Cut } from '../serial/cut-barrier.js';
 import { FailedOwners } from '../serial/failed-owners.js';
 import { Handover } from '../serial/handover.js';
 import { Lanes, type Lane } from '../serial/lanes.js';
@@ -39,6 +40,7 @@ export interface SerialServices {
   readonly coordinator: SerialCoordinator;
   readonly replica: SerialReplica;
   readonly handover: (scope: HandoverScope) => StateHandover;
+  readonly barrier: (cut: Cut) => CutBarrier;
   /** Returns the partitions with an open proposal, a ledger or damaged state. @throws KvError */
   unsettled(): Promise<Iterable<Lane>>;
   start(): void;
@@ -97,6 +99,7 @@ export function wireSerial(
     coordinator,
     replica,
     handover: (scope) => new Handover({ context, coordinator, clock: { hlc, settings } }, scope),
+    barrier: (cut) => new CutBarrier({ ...node, ...paxos, coordinator }, cut),
     unsettled: async () => {
       await acceptor.open();
       return lanes.unfinished();

@@ -14,6 +14,8 @@ import {
   encodeHead,
   encodeReceipt,
   isReceiptKey,
+  OPEN_KEYS,
+  PENDING_KEYS,
   STATE_KIND,
   STATE_PREFIX,
   stateKey,
@@ -76,7 +78,8 @@ const VOTES_MAX = 2_000_000;
 
 /**
  * Merges what was in flight while the nodes sealed their logs, and corrects one node's store. It
- * reads only the last seconds of each log. BY-NODE.md has the argument.
+ * reads only the last seconds of its own log, and of the others if the backup has no `cutMs`.
+ * BY-NODE.md has the argument.
  */
 export class InFlight {
   readonly #backup: BackupLogs;
@@ -106,7 +109,8 @@ export class InFlight {
    */
   async readVotes(env: ProgressEnv): Promise<ReadonlyMap<BackupLog, KvError>> {
     const damaged = new Map<BackupLog, KvError>();
-    const logs = this.#serial.size === 0 ? [] : this.#backup.logs;
+    const logs =
+      this.#serial.size === 0 || this.#backup.cutMs !== undefined ? [] : this.#backup.logs;
     const progress = new Progress(env, 'reading the last transactions of the backup');
     for (const [source, log] of logs.entries()) {
       progress.reach(source, logs.length);
@@ -125,6 +129,7 @@ export class InFlight {
   /** Corrects the store that was built from this node's log. It is safe to repeat. @throws KvError */
   async correct(store: AdoptedLog): Promise<void> {
     await this.#undoLateChanges(store);
+    if (this.#backup.cutMs !== undefined) await dropUnfinished(store);
     await this.#completeProposals(store);
     for (const partition of this.#partitions.values()) await this.#resetVotes(store, partition);
     const staleMs = staleHintMs(this.#backup);
@@ -187,16 +192,18 @@ export class InFlight {
     partition.history.add(source, kindOf(address), vote);
   }
 
-  /** Whether a record or a receipt belongs to a decision after its partition's cut. */
+  /** Whether a record or a receipt, or with `cutMs` a head, belongs to a decision after the cut. */
   #isCutOff(key: Uint8Array, value: Uint8Array | undefined): boolean {
-    if (value === undefined) return false;
     const data = isDataKey(key) ? decodeDataKey(key) : undefined;
     const address = data ? { partition: partitionOf(data.key), ...data } : decodeStateKey(key);
-    const cut = address && this.#partitions.get(nameOf(address))?.cut;
-    if (cut === undefined) return false;
-    const found = data ? decodeRecord(key, value) : isReceiptKey(key) && decodeReceipt(key, value);
-    if (typeof found !== 'object') return false;
-    return found.version.ms > this.#settledMs && cut.excludes(found.version, this.#own);
+    if (value === undefined || address === undefined || !this.#serial.has(address.namespace))
+      return false;
+    const { cutMs } = this.#backup;
+    const version = versionOf(key, value);
+    if (cutMs !== undefined) return (version?.ms ?? 0) > cutMs;
+    const cut = this.#partitions.get(nameOf(address))?.cut;
+    if (cut === undefined || version === undefined || isHeadKey(key)) return false;
+    return version.ms > this.#settledMs && cut.excludes(version, this.#own);
   }
 
   /**
@@ -205,13 +212,16 @@ export class InFlight {
    */
   async #undoLateChanges(store: AdoptedLog): Promise<void> {
     const log = this.#backup.logs[this.#own]!;
-    const prefixes = [HINT_PREFIX, ...(this.#votes > 0 ? [DATA_PREFIX, STATE_PREFIX] : [])];
-    const late = new Map<string, { readonly key: Uint8Array; readonly from: number }>();
+    const isCut = this.#backup.cutMs === undefined ? this.#votes > 0 : this.#serial.size > 0;
+    const prefixes = [HINT_PREFIX, ...(isCut ? [DATA_PREFIX, STATE_PREFIX] : [])];
+    const late = new Map<string, { readonly key: Uint8Array; readonly from: number | undefined }>();
     for (const segment of await this.#tailOf(log))
       for await (const { key, place, value, replacedIn } of entriesOf(log, segment, prefixes)) {
         const isLate = key[0] === HINT_PREFIX ? !place : place && this.#isCutOff(key, value);
+        // The head before may have a ledger, and a partition needs none.
+        const from = isHeadKey(key) ? undefined : replacedIn;
         if (isLate === true && !late.has(byteText(key)))
-          late.set(byteText(key), { key: copyBytes(key), from: replacedIn });
+          late.set(byteText(key), { key: copyBytes(key), from });
       }
     const undo = async (key: Uint8Array, value?: Uint8Array): Promise<void> => {
       if (key[0] === HINT_PREFIX ? value : this.#isCutOff(key, await store.get(key)))
@@ -288,6 +298,28 @@ function nameOf({ namespace, partition }: PartitionAddress): string {
 
 function kindOf({ kind }: StateKey): 'head' | 'open' {
   return kind === STATE_KIND.head ? 'head' : 'open';
+}
+
+function isHeadKey(key: Uint8Array): boolean {
+  return key[0] === STATE_PREFIX && key[1] === STATE_KIND.head;
+}
+
+/** Returns the version of an intact record, receipt or head. */
+function versionOf(key: Uint8Array, value: Uint8Array): Version | undefined {
+  if (isHeadKey(key)) return decodeHead(key, value)?.version;
+  if (isReceiptKey(key)) return decodeReceipt(key, value)?.version;
+  const record = isDataKey(key) ? decodeRecord(key, value) : undefined;
+  return typeof record === 'object' ? record.version : undefined;
+}
+
+/** Removes the open proposals and the heads with a ledger. The cut has all that they could add. */
+async function dropUnfinished(store: AdoptedLog): Promise<void> {
+  for await (const { key } of await store.iterate(OPEN_KEYS)) await store.set(key, undefined);
+  for await (const { key } of await store.iterate(PENDING_KEYS)) {
+    const address = decodeStateKey(key);
+    if (address !== undefined) await store.set(stateKey(STATE_KIND.head, address), undefined);
+    await store.set(key, undefined);
+  }
 }
 
 async function commit(

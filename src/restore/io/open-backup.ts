@@ -46,7 +46,7 @@ interface OpenParts {
 }
 
 /** The layout of the temporary files, and the rule that divides the work. */
-const WORK_FORMAT = 2;
+const WORK_FORMAT = 3;
 const PIECE_BYTES = 16 * 1024 * 1024;
 /** Every piece reads a section from the file of every other piece, so their number is limited. */
 const PIECES_MAX = { tasksOfWorker: 64, inAll: 32_768 };
@@ -170,13 +170,13 @@ function seriesOf(
   const isStreamed = owners.some(([folder]) => !hasPlainFiles(folder));
   const foldersOf = (nodeId: string) =>
     owners.filter(([, id]) => id === nodeId).map(([one]) => one);
-  return series.map(({ id, summary: { upToMs, metadata }, parts }) => {
+  return series.map(({ id, summary: { upToMs, cutMs, metadata }, parts }) => {
     const logs = parts
       .filter(({ node }) => !without.includes(node.name))
       .map((part) =>
         isStreamed ? files.streamedLogOf(part, foldersOf(part.node.nodeId)) : files.logOf(part),
       );
-    return { id, upToMs, metadata, logs, isStreamed };
+    return { id, upToMs, cutMs, metadata, logs, isStreamed };
   });
 }
 

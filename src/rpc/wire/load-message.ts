@@ -13,11 +13,12 @@ function encodeLoad({
   version,
   records,
   epoch,
+  ids,
 }: LoadRecordsRequest): Buffer {
   const writer = new ProtoWriter(
     records.reduce(
       (sum, { key, value }) => sum + key.length + value.length + FIELDS_BYTES,
-      FIELDS_BYTES,
+      ids.reduce((sum, id) => sum + id.length + FIELDS_BYTES, FIELDS_BYTES),
     ),
   );
   writer.string(1, clusterId);
@@ -32,5 +33,6 @@ function encodeLoad({
     writer.end(start);
   }
   if (epoch !== undefined) writer.uintAlways(5, epoch);
+  for (const id of ids) writer.bytes(6, id);
   return writer.finish();
 }

@@ -66,7 +66,8 @@ it('the largest batch of a restore is within the bound', async () => {
   const records = Array.from({ length: 1_024 }, () => record);
   const { path, requestSerialize } = RestoreService.loadRecords;
   const batch = { clusterId: 'c1', namespaceId: 1, version: Buffer.alloc(16, 1), records };
-  expect(await send(path, requestSerialize(batch))).toBeNull();
+  const ids = records.map(({ value }) => value);
+  expect(await send(path, requestSerialize({ ids, ...batch }))).toBeNull();
 });
 
 it('the largest transaction is within the bound, but only for a caller who has logged in', () => {

@@ -57,7 +57,7 @@ export const READ: SnapshotReadOptions = {
 
 const upkeeps = new WeakMap<NodeRun, LogUpkeep>();
 
-const LOG_FINDER: ClusterObserver = {
+export const LOG_FINDER: ClusterObserver = {
   launched: (run, env) => ({
     ...env,
     records: watchedRecords(env.records, (storage) => {
@@ -145,7 +145,7 @@ export class BackupDir {
   }
 
   /** Backs up every member's disk, even if its node is down. Returns the backup's id. */
-  take(only?: readonly string[]): string {
+  take(only?: readonly string[], cutMs?: number): string {
     const { metadata } = this.#cluster.view('n1');
     const id = `20260101-${String(++this.#count).padStart(6, '0')}-abcd`;
     const upToMs = nowOf(this.#cluster);
@@ -161,7 +161,16 @@ export class BackupDir {
       return { ...node, sealedAtMs: upToMs, segments: segments.length, bytes };
     });
     const namespaces = only ?? metadata.namespaces.map(({ name }) => name);
-    const summary = { id, upToMs, isScheduled: false, namespaces, parts, absent: [], metadata };
+    const summary = {
+      id,
+      upToMs,
+      cutMs,
+      isScheduled: false,
+      namespaces,
+      parts,
+      absent: [],
+      metadata,
+    };
     for (const { nodeId, name, segments } of logs)
       writeFileSync(
         manifestPath(this.folderOf(name), id, 'manifest'),
@@ -217,7 +226,16 @@ export class BackupDir {
       const merged = await source.read({ ...READ, nowMs: nowOf(this.#cluster) });
       const pieces = await merged.eachPiece('pieces', async (piece) => piece);
       const namespaces: NamespaceSnapshot[] = [];
-      for (const one of merged.namespaces) namespaces.push(await inMemory(one, pieces));
+      for (const one of merged.namespaces) {
+        const kept: Uint8Array[] = [];
+        for (const piece of pieces) for await (const id of one.ids(piece)) kept.push(id);
+        namespaces.push({
+          ...(await inMemory(one, pieces)),
+          async *ids() {
+            yield* kept;
+          },
+        });
+      }
       const streamed = merged.streamed && (await inMemory(merged.streamed, pieces));
       const snapshot: Snapshot = {
         ...merged,

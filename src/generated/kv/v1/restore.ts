@@ -78,7 +78,11 @@ export interface LoadRecordsRequest {
   /** At most 1,024. */
   readonly records: readonly LoadedRecord[];
   /** The epoch that begin returned. With it, the call fails if the restore was cancelled. */
-  readonly epoch?: number | undefined;
+  readonly epoch?:
+    | number
+    | undefined;
+  /** The stored results of serial writes with an id, as kv restore encodes them. At most 1,024. */
+  readonly ids: readonly Uint8Array[];
 }
 
 export interface LoadedRecord {
@@ -519,7 +523,7 @@ export const ChangeRestoreResponse: MessageFns<ChangeRestoreResponse> = {
 };
 
 function createBaseLoadRecordsRequest(): LoadRecordsRequest {
-  return { clusterId: "", namespaceId: 0, version: new Uint8Array(0), records: [], epoch: undefined };
+  return { clusterId: "", namespaceId: 0, version: new Uint8Array(0), records: [], epoch: undefined, ids: [] };
 }
 
 export const LoadRecordsRequest: MessageFns<LoadRecordsRequest> = {
@@ -538,6 +542,9 @@ export const LoadRecordsRequest: MessageFns<LoadRecordsRequest> = {
     }
     if (message.epoch !== undefined) {
       writer.uint32(40).uint64(message.epoch);
+    }
+    for (const v of message.ids) {
+      writer.uint32(50).bytes(v!);
     }
     return writer;
   },
@@ -593,6 +600,14 @@ export const LoadRecordsRequest: MessageFns<LoadRecordsRequest> = {
             }
 
             message.epoch = longToNumber(reader.uint64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.ids.push(reader.bytes());
             continue;
           }
         }
