@@ -62,7 +62,7 @@ const allowed = {
   redisIo: ['redis', 'host', ...base],
   router: ['client', ...base],
   routerIo: ['router', 'client', 'clientGrpc', ...serving],
-  sim: ['node', 'store', 'client', 'router', 'redis', ...base],
+  sim: ['node', 'restore', 'store', 'client', 'router', 'redis', ...base],
   generated: [],
   tui: ['client', 'clientGrpc', 'host', 'wording', ...base],
   cli: [...programs, 'server', 'storeIo', 'host', 'wording', ...base],

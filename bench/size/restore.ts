@@ -15,7 +15,7 @@ import { FrameWriter } from '../../src/store/log/frame-writer.js';
 import { NOTHING_REPLACED, type FrameOperation } from '../../src/store/log/frame.js';
 import { SEGMENT_HEADER } from '../../src/store/log/segment.js';
 import { largeCluster } from './large-cluster.js';
-import { MemoryWorkFolder } from './memory-work-folder.js';
+import { MemoryWorkFolder } from '../../src/sim/memory-work-folder.js';
 import type { SizeRow } from './size-row.js';
 
 const NODES = 12;

@@ -10,6 +10,7 @@ import { NAMESPACE } from '../serial/serial-calls.js';
 import { keepsIds, SerialWorkload, untilBeatMs } from '../serial/serial-workload.js';
 import { pick } from '../workload/key-space.js';
 import { auditProblems, bookProblems, MERCHANT, type Transfer } from './check-books.js';
+import { Restores } from './restores.js';
 import { snapshotOf, SpreadGroups } from './spread-groups.js';
 
 const CUSTOMERS = Array.from({ length: 12 }, (_, i) => `customer-${i}`);
@@ -20,11 +21,12 @@ const POLL_MS = 500;
 const FINAL_ATTEMPTS = 5;
 const FINAL_PAUSE_MS = 3_000;
 
-/** Transactions across partitions: the serial workload on spread groups, and transfers with audits. */
+/** Transactions across partitions: the serial workload on spread groups, and transfers with audits and restores. */
 export class BankWorkload implements ModeWorkload {
   readonly #parts: ModeParts;
   readonly #groups: SerialWorkload;
   readonly #transfers: Transfer[] = [];
+  readonly #restores: Restores;
   readonly #counts = { total: 0, acknowledged: 0, failed: 0, unknown: 0 };
   #clients: readonly ModeClient[] = [];
   #pending = 0;
@@ -33,12 +35,14 @@ export class BankWorkload implements ModeWorkload {
   constructor(parts: ModeParts) {
     const random = chanceOf(parts.options.seed, 'groups');
     this.#parts = parts;
+    this.#restores = new Restores(parts, this.#transfers);
     this.#groups = new SerialWorkload(parts, new SpreadGroups(parts.world.cluster, random));
   }
 
   async start(clients: readonly ModeClient[]): Promise<void> {
     await this.#groups.start(clients);
     this.#clients = clients;
+    this.#restores.start();
     for (const client of clients)
       this.#next(client, chanceOf(this.#parts.options.seed, `bank ${client.name}`));
   }
@@ -46,6 +50,7 @@ export class BankWorkload implements ModeWorkload {
   stop(): void {
     this.#stopped = true;
     this.#groups.stop();
+    this.#restores.stop();
   }
 
   async audit(auditor: ModeClient): Promise<void> {
@@ -63,6 +68,7 @@ export class BankWorkload implements ModeWorkload {
       );
     await this.#groups.audit(auditor);
     await this.#closeBooks(auditor.client);
+    await this.#restores.check(ACCOUNTS);
   }
 
   check(): ReturnType<ModeWorkload['check']> {
@@ -141,7 +147,7 @@ export class BankWorkload implements ModeWorkload {
   async #transfer({ name, client }: ModeClient, random: Random): Promise<KvError | undefined> {
     const { world, levels } = this.#parts;
     const transfer = this.#chooseTransfer(random);
-    const id = random.nextFloat() < 0.2 && keepsIds(this.#parts) ? transfer.marker : undefined;
+    const id = transfer.hasId === true ? transfer.marker : undefined;
     const callers = id === undefined ? [client] : [client, pick(this.#clients, random).client];
     const pay = random.nextFloat() < 0.3 ? payByFunction : payByCondition;
     const startMs = world.cluster.scheduler.nowMs();
@@ -162,7 +168,8 @@ export class BankWorkload implements ModeWorkload {
     const [from, to] = random.nextFloat() < 0.5 ? [customer, other] : [other, customer];
     const marker = `{${customer}}:${this.#transfers.length}`;
     const amount = 1 + (random.nextU32() % (from === MERCHANT ? 1_000 : 300));
-    const transfer: Transfer = { marker, from, to, amount, outcome: 'unknown' };
+    const hasId = random.nextFloat() < 0.2 && keepsIds(this.#parts);
+    const transfer: Transfer = { marker, from, to, amount, hasId, outcome: 'unknown' };
     this.#transfers.push(transfer);
     return transfer;
   }

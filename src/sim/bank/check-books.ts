@@ -8,6 +8,8 @@ export interface Transfer {
   readonly from: string;
   readonly to: string;
   readonly amount: number;
+  /** Whether its callers give the marker as an id. */
+  readonly hasId?: boolean;
   outcome: 'applied' | 'not_applied' | 'unknown';
 }
 
@@ -36,6 +38,34 @@ export function* bookProblems(transfers: readonly Transfer[], final: Counters): 
     const balance = final.get(account) ?? 0;
     if (balance !== sum) yield `${account} has ${balance}, but its transfers add up to ${sum}`;
   }
+}
+
+/** What a restore brings back. */
+export interface Restored {
+  readonly counters: Counters;
+  readonly appliedIds: ReadonlySet<string>;
+}
+
+interface Restore extends Restored {
+  readonly accounts: readonly string[];
+  /** The transfers that had ended as applied when the backup began. */
+  readonly acknowledged: ReadonlySet<Transfer>;
+}
+
+/** Returns where a restore lacks a transfer, or has one in part or without its id. */
+export function* restoreProblems(
+  transfers: readonly Transfer[],
+  { counters, appliedIds, accounts, acknowledged }: Restore,
+): Generator<string> {
+  yield* auditProblems(new Map(accounts.map((one) => [one, counters.get(one) ?? 0])));
+  const known = transfers.map((one): Transfer => {
+    const isLater = one.outcome === 'applied' && !acknowledged.has(one);
+    return isLater ? { ...one, outcome: 'unknown' } : one;
+  });
+  yield* bookProblems(known, counters);
+  for (const { marker, hasId = false } of transfers)
+    if (hasId && appliedIds.has(marker) !== (counters.get(marker) === 1))
+      yield `the transfer ${marker} and its id do not come back together`;
 }
 
 const TIMES = { applied: [1], not_applied: [0], unknown: [0, 1] };

@@ -1,12 +1,14 @@
 import { expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import { Acceptor } from '../../../src/node/serial/acceptor.js';
+import { CutBarrier } from '../../../src/node/serial/cut-barrier.js';
 import { LedgerDraft } from '../../../src/node/serial/ledger-draft.js';
 import { Resolver } from '../../../src/node/serial/resolver.js';
 import { Round } from '../../../src/node/serial/round.js';
 import { SerialCoordinator } from '../../../src/node/serial/serial-coordinator.js';
 import { StepDraft } from '../../../src/node/serial/step-draft.js';
 import { WideTransactions } from '../../../src/node/serial/wide-transaction.js';
+import { LogReader } from '../../../src/restore/log-reader.js';
 import type { Cell, Change, SerialIntent } from '../../../src/sim/serial/check-serial.js';
 import { OWNERS, GroupCluster, X, Y } from '../../support/serial/group-cluster.js';
 import { both, expectCaught, inMethod } from '../../support/sim/find-violation.js';
@@ -227,6 +229,10 @@ const waitingForLostDecider = inMethod(
     },
 );
 
+const noBarrier = inMethod(CutBarrier.prototype, 'isUnfinished', () => () => false);
+
+const noCut = inMethod(LogReader.prototype, 'isLate', () => () => false);
+
 const NO_ORDER = /no order of the operations/;
 const BLOCKED = /b cannot be read/;
 
@@ -254,17 +260,18 @@ it.each(BUGS)('the checker catches it when %s', async (...[, story, plant, compl
   expect(await story().finally(takeOut)).toMatch(complaint);
 });
 
-it.each([['an abort is not stored', unstoredAbort, 'books-differ']] as const)(
-  'the bank workload catches it when %s',
-  async (_, plant, rule) => {
-    await expectCaught({
-      mode: 'bank',
-      nodes: 3,
-      minutes: 0.3,
-      faults: 'none',
-      seeds: 3,
-      plant,
-      rule,
-    });
-  },
-);
+it.each([
+  ['an abort is not stored', unstoredAbort, 'books-differ'],
+  ['a backup does not wait for the transactions before its cut', noBarrier, 'books-differ'],
+  ['a restore has no common cut', noCut, 'books-differ'],
+] as const)('the bank workload catches it when %s', async (_, plant, rule) => {
+  await expectCaught({
+    mode: 'bank',
+    nodes: 3,
+    minutes: 0.3,
+    faults: 'none',
+    seeds: 3,
+    plant,
+    rule,
+  });
+});

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { MemoryWorkFolder } from '../../../bench/size/memory-work-folder.js';
+import { MemoryWorkFolder } from '../../../src/sim/memory-work-folder.js';
 import type { RestoreReport } from '../../../src/cli/restore/restore-run.js';
 import type { RestoreSource, RestoreStep } from '../../../src/core/backup/snapshot.js';
 import { LIMITS } from '../../../src/core/limits.js';

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { TaskRunner } from '../../../src/restore/task-runner.js';
-import { MemoryWorkFolder } from '../../../bench/size/memory-work-folder.js';
+import { MemoryWorkFolder } from '../../../src/sim/memory-work-folder.js';
 
 it("forgets all workers' results of one stage", async () => {
   const files = new Map<string, Uint8Array>();

@@ -1,4 +1,5 @@
-import type { KeptFile, ScratchFile, WorkFolder } from '../../src/restore/work-folder.js';
+import type { KeptFile, ScratchFile, WorkFolder } from '../restore/work-folder.js';
+import { concatBytes } from '../stdx/bytes.js';
 
 /** One process's view of a restore's temporary files. It counts the bytes that pass through it. */
 export class MemoryWorkFolder implements WorkFolder {
@@ -15,13 +16,13 @@ export class MemoryWorkFolder implements WorkFolder {
     let whole: Uint8Array | undefined;
     return {
       append: this.#appender(chunks),
-      ...this.#reader(() => (whole ??= Buffer.concat(chunks))),
+      ...this.#reader(() => (whole ??= concatBytes(...chunks))),
     };
   };
 
   readonly create: WorkFolder['create'] = async (name) => {
     const chunks: Uint8Array[] = [];
-    const commit = async (): Promise<void> => void this.#files.set(name, Buffer.concat(chunks));
+    const commit = async (): Promise<void> => void this.#files.set(name, concatBytes(...chunks));
     return { append: this.#appender(chunks), commit };
   };
 

@@ -1,0 +1,122 @@
+import { BACKUP_LIMITS } from '../../core/backup/backup-spec.js';
+import { decodeRestoredId } from '../../core/backup/restored-id.js';
+import { expected, KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import { namespaceNamed } from '../../core/metadata/namespaces.js';
+import type { Random } from '../../env/random.js';
+import { refusalCodeOf } from '../../node/serial/receipts.js';
+import type { BackupLogs } from '../../restore/backup-log.js';
+import { BackupOwners } from '../../restore/backup-owners.js';
+import { mergeLogs } from '../../restore/merge-logs.js';
+import { TaskRunner } from '../../restore/task-runner.js';
+import { utf8Decode } from '../../stdx/bytes.js';
+import { destroysRecords } from '../faults/fault-parts.js';
+import { MemoryWorkFolder } from '../memory-work-folder.js';
+import type { ModeParts } from '../run/mode-workload.js';
+import { chanceOf } from '../run/world.js';
+import { NAMESPACE } from '../serial/serial-calls.js';
+import { pick } from '../workload/key-space.js';
+import { restoreProblems, type Restored, type Transfer } from './check-books.js';
+import { MemoryBackups } from './memory-backups.js';
+
+const ORDER = {
+  dir: '/backups',
+  namespaces: [],
+  bytesPerSecond: BACKUP_LIMITS.bytesPerSecond.default,
+};
+/** The longest time between two backups. */
+const PAUSE_MS = 20_000;
+const ALONE = { worker: 1, workers: 1, job: 0, jobs: 1 };
+
+/** Backs the bank up while it runs, and checks what a restore of each backup would write. */
+export class Restores {
+  readonly #parts: ModeParts;
+  readonly #transfers: readonly Transfer[];
+  readonly #random: Random;
+  readonly #files: MemoryBackups;
+  /** The transfers that had been acknowledged when each backup began, by its id. */
+  readonly #begun = new Map<string, ReadonlySet<Transfer>>();
+  #isStopped = false;
+
+  /** Create it before the nodes start. */
+  constructor(parts: ModeParts, transfers: readonly Transfer[]) {
+    const { cluster } = parts.world;
+    this.#parts = parts;
+    this.#transfers = transfers;
+    this.#random = chanceOf(parts.options.seed, 'backups');
+    this.#files = new MemoryBackups(cluster);
+    cluster.startOptions = { ...cluster.startOptions, backupFiles: this.#files };
+  }
+
+  start(): void {
+    const { cluster } = this.#parts.world;
+    cluster.scheduler.after(this.#random.nextFloat() * PAUSE_MS, () => {
+      if (this.#isStopped) return;
+      this.start();
+      if (cluster.running().length === 0) return;
+      const { node, process } = pick(cluster.running(), this.#random);
+      const applied = new Set(this.#transfers.filter(({ outcome }) => outcome === 'applied'));
+      // A fault may refuse or fail the backup. Any other error is a bug, and stops the simulation.
+      process.after(0, () => {
+        void node.backups
+          .call({ action: 'create', order: ORDER }, LIMITS.requestMs)
+          .then(({ job }) => job && this.#begun.set(job.id, applied), expected);
+      });
+    });
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  /** Restores each finished backup. Every second one loses a part first, if it can spare one. */
+  async check(accounts: readonly string[]): Promise<void> {
+    const { findings, schedule } = this.#parts;
+    for (const [id, acknowledged] of this.#begun) {
+      const whole = this.#files.read(id);
+      if (whole === undefined) continue;
+      const backup = this.#random.nextFloat() < 0.5 ? whole : this.#withoutOne(whole);
+      const what = `a restore of backup ${id} from ${backup.logs.map(({ name }) => name).join()}`;
+      const restored = await restore(backup).catch(expected);
+      if (!(restored instanceof KvError))
+        for (const problem of restoreProblems(this.#transfers, {
+          acknowledged,
+          accounts,
+          ...restored,
+        }))
+          findings.add('books-differ', `in ${what}, ${problem}`);
+      else if (schedule.some(destroysRecords)) findings.excuse('corrupt-record');
+      else findings.add('books-differ', `${what} fails: ${restored.message}`);
+    }
+  }
+
+  #withoutOne(backup: BackupLogs): BackupLogs {
+    const lost = pick(backup.logs, this.#random);
+    const rest = { ...backup, logs: backup.logs.filter((log) => log !== lost) };
+    const namespace = namespaceNamed(backup.metadata.namespaces, NAMESPACE);
+    return new BackupOwners(rest).uncoveredShare(namespace) === 0 ? rest : backup;
+  }
+}
+
+/** Merges the logs as `kv restore` does. @throws KvError KV_BACKUP_DAMAGED */
+async function restore(backup: BackupLogs): Promise<Restored> {
+  const folder = new MemoryWorkFolder(new Map());
+  const runner = new TaskRunner(folder, ALONE, () => Promise.resolve());
+  const namespaces = [namespaceNamed(backup.metadata.namespaces, NAMESPACE)];
+  const options = { backup, namespaces, pieces: 1, nowMs: 0, onProgress: () => undefined };
+  const snapshot = await mergeLogs({ folder, runner, ...options });
+  const { read, ids, whole } = snapshot.namespaces[0]!;
+  if (whole.unreadable > 0) throw new KvError('KV_BACKUP_DAMAGED', 'too few copies are intact');
+  const counters = new Map<string, number>();
+  const appliedIds = new Set<string>();
+  await snapshot.eachPiece('books', async (piece) => {
+    for await (const { key, values } of read(piece))
+      counters.set(utf8Decode(key), Number(utf8Decode((await values())[0]!.value)));
+    for await (const bytes of ids(piece)) {
+      const { id, result } = decodeRestoredId(bytes)!.receipt;
+      if (refusalCodeOf(result) === undefined) appliedIds.add(utf8Decode(id.subarray(1)));
+    }
+    return 0;
+  });
+  return { counters, appliedIds };
+}
