@@ -8,6 +8,7 @@ const FOLDERS = {
     'builds',
     'mission',
     'node-share',
+    'modes',
     'rates',
     'peers',
     'redis',

@@ -15,6 +15,7 @@ import {
   text,
 } from './markdown.js';
 import { factors, heldShares, loadOf } from './one-node.js';
+import { serialLoadOf, transferFactor } from './serial.js';
 import { finished, NotMeasured, rowsWith, rowWith, type Results } from './results.js';
 
 /** The worked example of docs/reference/capacity.md, counted over all replicas. */
@@ -59,8 +60,15 @@ function heldOf(results: Results): MeasuredCase {
 
 function held(results: Results): string {
   const one = heldOf(results);
-  const rate = `**${loadOf(one.report)}**, with ${buildOf(one.run)} (M).`;
-  return [rate, ...factors(results, one)].join('\n');
+  const [serial, factor] = [serialLoadOf(results, one.report), transferFactor(results)];
+  const rate = `**${loadOf(one.report)} in \`lww\` mode**, with ${buildOf(one.run)} (M).`;
+  return paragraphs(
+    [rate, ...factors(results, one)].join('\n'),
+    serial !== undefined &&
+      `The same CPU time serves **${loadOf(serial)} in \`serial\` mode** (C).`,
+    factor !== undefined &&
+      `Count a transaction across two partitions as ${rounded(factor)} \`serial\` writes (M).`,
+  );
 }
 
 function rates(results: Results): string {
@@ -100,22 +108,24 @@ function memoryGBFor(records: number): number {
 }
 
 function sizes(results: Results): string {
-  const [one] = heldShares(results);
+  const lww = heldShares(results)[0]?.report;
+  const serial = lww && serialLoadOf(results, lww);
+  const modes = serial ? [lww, serial] : [lww];
   const rows = SIZES.map(({ data, bytes, disk, diskBytes }) => {
     const machines = Math.max(3, Math.ceil((3 * bytes) / DISK_SHARE / diskBytes));
     const memoryGB = memoryGBFor((3 * bytes) / VALUE_BYTES / machines);
-    // A write reaches three replicas, and a quorum read two.
-    const load = one && [number(one.report.writes) / 3, number(one.report.reads) / 2];
-    const shown = load?.map((rate) => count(Number((machines * rate).toPrecision(2)))) ?? [
-      'unknown',
-      'unknown',
-    ];
+    const shown = modes.flatMap((one) => {
+      if (one === undefined) return ['unknown', 'unknown'];
+      // A write reaches three replicas, and a quorum read two.
+      const load = [number(one.writes) / 3, number(one.reads) / 2];
+      return load.map((rate) => count(Number((machines * rate).toPrecision(2))));
+    });
     return [data, count(machines), disk, `${memoryGB} GB`, ...shown];
   });
-  return table(
-    'Data: | Machines: | Disk of each: | Memory of each: | Writes a second: | Reads a second:',
-    rows,
-  );
+  const loads = ['lww', 'serial']
+    .slice(0, modes.length)
+    .map((mode) => `\`${mode}\` writes/s: | \`${mode}\` reads/s:`);
+  return table(['Data: | Machines: | Disk of each: | Memory of each:', ...loads].join(' | '), rows);
 }
 
 function nodes(results: Results): string {

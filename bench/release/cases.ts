@@ -55,6 +55,11 @@ export function casesOf(results: Results, ...figures: readonly FigureName[]): re
   });
 }
 
+/** The only case of a figure, if it has a result. */
+export function measuredOf(results: Results, figure: FigureName): MeasuredCase | undefined {
+  return casesOf(results, figure).find(isMeasured);
+}
+
 /** The highest p99 of some cases, if any of them has a result. */
 export function highestOf(cases: readonly Pick<Case, 'p99s'>[]): number | undefined {
   const all = cases.flatMap(({ p99s }) => p99s);

@@ -51,6 +51,8 @@ export function churn(results: Results): string {
       Object.entries(ROWS).map(([name, cell]) => [name, ...runs.map(cell)]),
     ),
     missing !== undefined && `${NOT_MEASURED} in \`${missing}\` mode.`,
+    runs.some(({ command }) => command.includes('--control-minutes')) &&
+      '**The control was shorter than the run.** If it ends before any receipt expires, the verdict on the p99 of `serial` means little.',
     source(...runs),
   );
 }

@@ -1,6 +1,6 @@
 import { GOAL_P99_MS } from '../../src/cli/bench/rate-search.js';
 import { MACHINES } from './capacity.js';
-import { casesOf, highestOf, isMeasured, p99sOf, type Case } from './cases.js';
+import { casesOf, highestOf, isMeasured, measuredOf, p99sOf, type Case } from './cases.js';
 import { churnRuns } from './churn.js';
 import { availabilityOf, soakOf } from './headlines.js';
 import { lifeOf } from './large-node.js';
@@ -32,8 +32,9 @@ export function goals(results: Results): string {
   const wrongKeys = `${count(total.wrongKeys)} of ${count(total.keys)} keys`;
   const isRight = verdictOf(number(total.wrongKeys) === 0);
   const rows = [
-    ['99 % of reads and writes take under 10 ms', ...inOrdinaryService(results)],
+    ['99 % of reads and writes take under 10 ms, in `lww` mode', ...inOrdinaryService(results)],
     ['The same during background work', ...duringWork(results)],
+    ...inSerialMode(results),
     [
       '99.999 % of calls succeed',
       `${tally} during upgrades, crashes and network faults`,
@@ -60,7 +61,7 @@ export function goals(results: Results): string {
   const [kv, etcd] = [cpuOf(results, 'kv'), cpuOf(results, 'etcd')];
   return paragraphs(
     table('Goal | Measured | Met', rows),
-    `A write of 10 KB takes ${kv.put} µs of the nodes' CPU time at full load, and a read ${kv.get} µs. [etcd](docs/benchmarks.md#compared-with-other-stores) takes ${etcd.put} and ${etcd.get}.`,
+    `In \`lww\` mode, a write of 10 KB takes ${kv.put} µs of the nodes' CPU time at full load, and a read ${kv.get} µs. [etcd](docs/benchmarks.md#compared-with-other-stores) takes ${etcd.put} and ${etcd.get}.`,
   );
 }
 
@@ -132,6 +133,13 @@ function inOrdinaryService(results: Results): [measured: string, met: string] {
     `${msOf(p99s[2])} with TLS`,
   ]);
   return [`When three nodes and their client shared two cores: ${measured}`, verdictOn(p99s)];
+}
+
+function inSerialMode(results: Results): readonly (readonly string[])[] {
+  const p99s = measuredOf(results, 'steady-serial')?.p99s;
+  if (p99s === undefined) return [];
+  const measured = `From memory, on the same two cores: ${msOf(p99s[0])} for writes and ${msOf(p99s[1])} for reads`;
+  return [['99 % take under 10 ms in `serial` mode', measured, verdictOn(p99s)]];
 }
 
 function duringWork(results: Results): [measured: string, met: string] {

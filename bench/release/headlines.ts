@@ -1,5 +1,5 @@
 import { GOAL_P99_MS } from '../../src/cli/bench/rate-search.js';
-import { casesOf, casesTable } from './cases.js';
+import { casesOf, casesTable, measuredOf } from './cases.js';
 import { churn } from './churn.js';
 import { count, listOf, number, paragraphs, rounded, source, table, text } from './markdown.js';
 import { finished, processorOf, rowsWith, rowWith, type Results } from './results.js';
@@ -16,7 +16,9 @@ function conditions(results: Results): string {
 
 function latency(results: Results): string {
   const cases = casesOf(results, 'steady', 'variants', 'default-heap');
-  return casesTable(cases, 'processor', ({ run }) => [processorOf(run)]);
+  const serial = measuredOf(results, 'steady-serial');
+  const all = serial ? [...cases, { ...serial, name: 'steady --mode serial' }] : cases;
+  return casesTable(all, 'processor', ({ run }) => [processorOf(run)]);
 }
 
 function work(results: Results): string {

@@ -11,6 +11,7 @@ import {
   text,
 } from './markdown.js';
 import { processorOf, rowWith, runsOf, type Results, type Run } from './results.js';
+import { costOfModes } from './serial.js';
 
 /** The passages of `node-share`. */
 export const ONE_NODE = { core, 'core-work': coreWork };
@@ -71,7 +72,7 @@ function core(results: Results): string {
     .map(withoutShare);
   const headings = 'processor | share: | writes/s: | reads/s: | write p99, ms: | read p99, ms:';
   const found = held.length > 0 && [table(headings, rows), builds(held.map(({ run }) => run))];
-  return paragraphs(...(found || [`${NOT_MEASURED}.`]), ...others);
+  return paragraphs(...(found || [`${NOT_MEASURED}.`]), ...others, costOfModes(results));
 }
 
 /** Describes a run whose search failed, or that had a fixed share. */

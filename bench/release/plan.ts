@@ -12,7 +12,7 @@ export interface Figure {
 const MISSION = 'mission --share 0.25 --floor-round 2';
 const STEADY = `${MISSION} --minutes 3 --round 20`;
 /** Its second half is twice as long as a key may outlast its expiry. */
-const CHURN = '--minutes 20 --control-minutes 2';
+const CHURN = '--minutes 20';
 
 /** The figures of a release, in the order in which they are measured. */
 export const FIGURES = {
@@ -21,7 +21,9 @@ export const FIGURES = {
     minutes: 25,
     isByProcessor: true,
   },
+  modes: { command: 'modes', minutes: 3 },
   steady: { command: STEADY, minutes: 4.5, isByProcessor: true },
+  'steady-serial': { command: `${STEADY} --mode serial`, minutes: 4.5 },
   'default-heap': { command: `${STEADY} --case default-heap`, minutes: 4.5 },
   variants: {
     command: `${MISSION} --case disk,tls --minutes 1.5 --round 10 --warm-up 20 --data 256MiB`,
@@ -38,8 +40,8 @@ export const FIGURES = {
   availability: { command: 'availability --feed --calls 400000', minutes: 16.5 },
   soak: { command: 'soak --minutes 60', minutes: 61.5 },
   // At the default rate, three nodes and their client leave two cores no time for the purge.
-  'churn-lww': { command: `churn --mode lww --rate 1000 ${CHURN}`, minutes: 23 },
-  'churn-serial': { command: `churn --mode serial --rate 500 ${CHURN}`, minutes: 23 },
+  'churn-lww': { command: `churn --mode lww --rate 1000 ${CHURN}`, minutes: 41 },
+  'churn-serial': { command: `churn --mode serial --rate 500 ${CHURN}`, minutes: 41 },
   life: { command: 'life --dir .cache/life', minutes: 120 },
   rates: { command: 'rates', minutes: 12 },
   refill: { command: 'refill --only join --cold --keys 200000', minutes: 3.5 },
@@ -51,6 +53,12 @@ export const FIGURES = {
     minutes: 24,
     programs: ['etcd', 'valkey-server', 'cassandra'],
   },
+  'peers-serial': {
+    command: 'peers --mode serial --seconds 10 --warm-up 10 --keys 10000',
+    minutes: 10,
+    programs: ['etcd', 'cassandra'],
+  },
+  bank: { command: 'bank', minutes: 3.5, programs: ['etcd'] },
   redis: { command: 'redis --rounds 3', minutes: 1.5, programs: ['valkey-server'] },
   // With a few short rounds, one slow moment of the machine decides the p99.
   feed: { command: 'changes --only delay,backlog --seconds 5 --backlog 30000', minutes: 2.5 },

@@ -11,7 +11,8 @@ import {
   table,
   text,
 } from './markdown.js';
-import { finished, rowsWith, rowWith, type Results } from './results.js';
+import { finished, rowsWith, rowWith, type Results, type Run } from './results.js';
+import { SERIAL_PEERS, transfers } from './serial.js';
 
 /** The passages that each show one benchmark. */
 export const TABLES = {
@@ -38,7 +39,15 @@ function compression(results: Results): string {
 }
 
 function peers(results: Results): string {
-  const run = finished(results, 'peers');
+  const serial = results['peers-serial'];
+  return paragraphs(
+    storesTable(finished(results, 'peers')),
+    serial?.isFinished === true && paragraphs(SERIAL_PEERS, storesTable(serial)),
+    transfers(results),
+  );
+}
+
+function storesTable(run: Run): string {
   const all = rowsWith(run, 'case');
   const distinct = (field: string) => [...new Set(all.map((row) => text(row[field])))];
   const stores = distinct('store');

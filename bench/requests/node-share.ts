@@ -48,7 +48,7 @@ needProgram('python3', 'it drops the log from the page cache');
 const [nodeCore, clientCore] = twoCores();
 await runCases([...DEFAULTS.split(' '), ...process.argv.slice(2)], {
   nodes: 1,
-  // On one core, V8's helper threads only take turns with the main thread (ADR 0015).
+  // On one core, V8's helper threads only take turns with the main thread, and would delay the load.
   v8Flags: ['--single-threaded-gc'],
   groups: [nodeCases()],
   async age(stage) {

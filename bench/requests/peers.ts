@@ -4,9 +4,9 @@ import type { Tally } from '../../src/cli/bench/tally.js';
 import { asError } from '../../src/stdx/as-error.js';
 import { closedLoop, type Round } from '../support/closed-loop.js';
 import { DataSet } from '../support/data-set.js';
-import { BadOption, numberOf } from '../support/flags.js';
+import { BadOption, isSerialOf, numberOf } from '../support/flags.js';
 import { startCassandra } from './peers/cassandra.js';
-import { NotInstalled, type Contender } from './peers/contender.js';
+import { NotInstalled, type Contender, type SerialContender } from './peers/contender.js';
 import { startEtcd } from './peers/etcd.js';
 import { latencyPlot, RATES, type Point } from './peers/latency-plot.js';
 import { untilCompiled } from './peers/until-compiled.js';
@@ -18,19 +18,31 @@ import { stealMeter } from '../support/usage.js';
 
 /** Runs kv and other stores one after the other, with the same client loop. Installs nothing. */
 const USAGE =
-  'npm run bench -- peers [--only kv,etcd,valkey,cassandra] [--seconds 10] [--warm-up 30] [--keys 20000] [--plot FILE.svg] [--json]';
+  'npm run bench -- peers [--mode lww|serial] [--only kv,etcd,valkey,cassandra] [--seconds 10] [--warm-up 30] [--keys 20000] [--plot FILE.svg] [--json]';
 
-const STORES = new Map([
-  ['kv', startKv],
-  ['etcd', startEtcd],
-  ['valkey', startValkey],
-  ['cassandra', startCassandra],
-]);
-/** Value sizes, each with its numbers of operations in flight. */
-const CASES = [
-  [1_024, [256, 1]],
-  [10_240, [256]],
-] as const;
+interface Comparison {
+  readonly stores: Readonly<Record<string, () => Promise<Contender | SerialContender>>>;
+  /** Value sizes, each with its numbers of operations in flight. */
+  readonly cases: readonly (readonly [number, readonly [number, ...number[]]])[];
+}
+
+const PLAIN: Comparison = {
+  stores: {
+    kv: startKv,
+    etcd: startEtcd,
+    valkey: startValkey,
+    cassandra: () => startCassandra(false),
+  },
+  cases: [
+    [1_024, [256, 1]],
+    [10_240, [256]],
+  ],
+};
+/** Conditional writes and linearizable reads, which Valkey does not have. */
+const SERIAL: Comparison = {
+  stores: { kv: startSerialKv, etcd: startEtcd, cassandra: () => startCassandra(true) },
+  cases: [[1_024, [64, 1]]],
+};
 const LOADERS = 64;
 const OVERLOADED_MS = 1_000;
 const ROUNDS_OF_A_POINT = 5;
@@ -41,6 +53,7 @@ const COMPILING_LOADS = [
 ];
 
 interface Options {
+  readonly isSerial: boolean;
   readonly durationMs: number;
   readonly warmUpMs: number;
   readonly keys: number;
@@ -53,6 +66,27 @@ async function startKv(): Promise<Contender> {
     pids: cluster.pids,
     put: (key, value) => client.put(key, value, { level: 'quorum' }),
     get: async (key) => (await client.get(key, { level: 'quorum' })).found,
+    stop: async () => {
+      await client.close();
+      await cluster.stop();
+    },
+  };
+}
+
+async function startSerialKv(): Promise<SerialContender> {
+  const cluster = await startRealCluster(3);
+  const client = await cluster.serialClient('serial');
+  return {
+    pids: cluster.pids,
+    put: (key, value) => client.put(key, value),
+    replace: async (key, value) => {
+      await client.transact({
+        conditions: [{ kind: 'present', key }],
+        writes: [{ kind: 'put', key, value }],
+      });
+      return true;
+    },
+    get: async (key) => (await client.get(key)).found,
     stop: async () => {
       await client.close();
       await cluster.stop();
@@ -77,12 +111,12 @@ async function compile(
 
 /** Returns the results by the name of their case. */
 async function measure(
-  store: Contender,
-  { durationMs, warmUpMs, keys }: Options,
+  store: Contender | SerialContender,
+  { isSerial, durationMs, warmUpMs, keys }: Options,
 ): Promise<Map<string, Round>> {
   const { pids } = store;
   const rounds = new Map<string, Round>();
-  for (const [valueBytes, concurrencies] of CASES) {
+  for (const [valueBytes, concurrencies] of (isSerial ? SERIAL : PLAIN).cases) {
     const data = new DataSet('user', keys, valueBytes);
     const put = (n: number): Promise<unknown> => store.put(data.key(n * 7_919), data.value(n));
     const get = async (n: number): Promise<void> => {
@@ -93,8 +127,14 @@ async function measure(
         for (let n = worker; n < keys; n += LOADERS) await put(n);
       }),
     );
-    await compile(store, [put, get]);
-    for (const [name, operate] of Object.entries({ put, get })) {
+    const replace = async (n: number): Promise<void> => {
+      const isDone =
+        'replace' in store && (await store.replace(data.key(n * 7_919), data.value(n)));
+      if (!isDone) throw new Error('a condition did not hold');
+    };
+    const operations = isSerial ? { 'conditional put': replace, get } : { put, get };
+    await compile(store, Object.values(operations));
+    for (const [name, operate] of Object.entries(operations)) {
       await closedLoop({ pids, inFlight: concurrencies[0], durationMs: warmUpMs }, operate);
       for (const inFlight of concurrencies)
         rounds.set(
@@ -150,7 +190,8 @@ function rowsOf(results: ReadonlyMap<string, ReadonlyMap<string, Round>>): objec
 async function main(): Promise<void> {
   const { values: flags } = parseArgs({
     options: {
-      only: { type: 'string', default: [...STORES.keys()].join() },
+      mode: { type: 'string', default: 'lww' },
+      only: { type: 'string' },
       seconds: { type: 'string', default: '10' },
       'warm-up': { type: 'string', default: '30' },
       keys: { type: 'string', default: '20000' },
@@ -159,13 +200,16 @@ async function main(): Promise<void> {
     },
   });
   const options = {
+    isSerial: isSerialOf(flags.mode),
     durationMs: 1_000 * numberOf('--seconds', flags.seconds),
     warmUpMs: 1_000 * numberOf('--warm-up', flags['warm-up']),
     keys: numberOf('--keys', flags.keys),
   };
-  const chosen = flags.only.split(',').map((name) => {
-    const start = STORES.get(name);
-    if (start === undefined) throw new BadOption(`unknown store "${name}"`);
+  if (options.isSerial && flags.plot !== undefined) throw new BadOption('--plot needs --mode lww');
+  const stores = new Map(Object.entries((options.isSerial ? SERIAL : PLAIN).stores));
+  const chosen = (flags.only?.split(',') ?? [...stores.keys()]).map((name) => {
+    const start = stores.get(name);
+    if (start === undefined) throw new BadOption(`unknown store "${name}" for this mode`);
     return { name, start };
   });
   const results = new Map<string, Map<string, Round>>();
@@ -176,7 +220,7 @@ async function main(): Promise<void> {
       process.stderr.write(`measuring ${name}\n`);
       try {
         results.set(name, await measure(store, options));
-        curves.set(name, await curveOf(store, options));
+        if (!options.isSerial) curves.set(name, await curveOf(store, options));
       } finally {
         await store.stop();
       }
@@ -195,7 +239,8 @@ async function main(): Promise<void> {
     "three nodes and the client on this machine; byServerCpu is kv's operations per second of server CPU, divided by this store's";
   printReport(title, rowsOf(results), flags);
   const points = [...curves].flatMap(([store, all]) => all.map((point) => ({ store, ...point })));
-  printReport('10 KB at a fixed rate, one write to five reads; the median round', points, flags);
+  if (!options.isSerial)
+    printReport('10 KB at a fixed rate, one write to five reads; the median round', points, flags);
   if (flags.plot !== undefined) writeFileSync(flags.plot, latencyPlot(curves, RATES));
 }
 

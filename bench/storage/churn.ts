@@ -13,7 +13,7 @@ import { problemsOf, purgeLimitMs, trendsOf, type Outcome } from './churn/verdic
  * Writes ever new keys with a TTL, and checks that they leave nothing behind.
  * docs/internals/benchmarking.md describes the load and the rules.
  *
- *     npm run bench -- churn [--mode lww|serial] [--rate 1000] [--minutes 60] [--control-minutes 5]
+ *     npm run bench -- churn [--mode lww|serial] [--rate 1000] [--minutes 60] [--control-minutes 60]
  *       [--ttl 1m] [--hint-window 2m] [--size 300B] [--nodes 3] [--build DIR] [--json]
  */
 const options = optionsOf(process.argv.slice(2));

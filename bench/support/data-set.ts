@@ -31,7 +31,11 @@ export class DataSet {
   }
 
   /** Writes the keys from `first` on, by default to all replicas. */
-  async load(client: KvClient, first = 0, level: 'all' | 'quorum' = 'all'): Promise<void> {
+  async load(
+    client: KvClient,
+    first = 0,
+    level: 'all' | 'quorum' | 'serial' = 'all',
+  ): Promise<void> {
     const inFlight = this.#valueBytes > 2048 ? 64 : 1024;
     await eachAtOnce(numbers(first, this.keys), inFlight, async (n) => {
       await client.put(this.key(n), this.value(n), { level, timeoutMs: 60_000 });

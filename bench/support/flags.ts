@@ -37,3 +37,9 @@ export function sizeOf(name: string, text: string): number {
 export function jsonOption(): { readonly json: boolean } {
   return parseArgs({ options: { json: { type: 'boolean', default: false } } }).values;
 }
+
+/** Reads the flag `--mode`. */
+export function isSerialOf(mode: string): boolean {
+  if (mode === 'lww' || mode === 'serial') return mode === 'serial';
+  throw new BadOption(`--mode must be lww or serial, not "${mode}"`);
+}

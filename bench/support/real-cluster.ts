@@ -24,6 +24,8 @@ export interface RealCluster {
   readonly pids: readonly number[];
   /** Connects to the nodes, or to a router. */
   client(router?: Endpoint): KvClient;
+  /** Creates a namespace in serial mode, and returns a client that uses it. */
+  serialClient(namespace: string): Promise<KvClient>;
   /** Starts a router, which stops with the cluster. */
   addRouter(): Promise<{ readonly endpoint: Endpoint; readonly pid: number }>;
   /** Empty without the option `redis`. */
@@ -49,7 +51,6 @@ interface ClusterOptions {
   readonly keptIn?: string;
   readonly redis?: boolean;
   readonly nodeFlags?: readonly string[];
-  readonly v8Flags?: readonly string[];
 }
 
 /**
@@ -59,12 +60,11 @@ interface ClusterOptions {
 export async function startRealCluster(
   count: number,
   launcher = join(ROOT, 'bin/run.js'),
-  { secure = false, keptIn, redis = false, nodeFlags = [], v8Flags = [] }: ClusterOptions = {},
+  { secure = false, keptIn, redis = false, nodeFlags = [] }: ClusterOptions = {},
 ): Promise<RealCluster> {
   const dir = resolve(keptIn ?? mkdtempSync(join(tmpdir(), 'kv-bench-')));
   mkdirSync(dir, { recursive: true });
-  const nodeOptions = [...v8Flags, ...NODE_ARGS];
-  const stage = new Stage(undefined, { dir, launcher, env: process.env, nodeOptions });
+  const stage = new Stage(undefined, { dir, launcher, env: process.env, nodeOptions: NODE_ARGS });
   // A benchmark that dies must not leave nodes behind.
   process.once('exit', () => {
     void stage.stop('SIGKILL');
@@ -85,6 +85,8 @@ export async function startRealCluster(
   for (let i = 1; i <= count; i++) await add(`n${i}`);
   await nodes.agreed(SETTLE_MS);
   const endpoints = nodes.running().map(({ client }) => client);
+  const kv: RealCluster['kv'] = (...words) =>
+    outputOf(stage.kv([...words, '-e', nodes.endpoints()]));
   return {
     endpoints,
     get pids() {
@@ -92,6 +94,10 @@ export async function startRealCluster(
     },
     redisPorts: redis ? nodes.running().map(({ ready }) => endpointOf(ready.redis ?? '').port) : [],
     client: (router) => nodes.client(router ? [router] : endpoints),
+    serialClient: async (namespace) => {
+      await kv('namespace', 'create', namespace, '--mode', 'serial');
+      return nodes.client(endpoints, { namespace });
+    },
     addRouter: async () => {
       const flags = ['--join', nodes.endpoints(), '--drain-delay', '0s', ...QUIET];
       const router = await startRouter(stage, 'router', flags);
@@ -99,7 +105,7 @@ export async function startRealCluster(
       return { endpoint: router.client, pid: router.process.pid };
     },
     directoryOf: (name) => join(dir, name),
-    kv: (...words) => outputOf(stage.kv([...words, '-e', nodes.endpoints()])),
+    kv,
     metric: (name) => Promise.all(nodes.running().map(({ ready }) => metricOf(ready.http, name))),
     metricSums: (name) => Promise.all(nodes.running().map(({ ready }) => sumOf(ready.http, name))),
     add,

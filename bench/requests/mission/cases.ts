@@ -77,22 +77,22 @@ async function runGroup(
   options: Options,
   { nodes, prepare, age, floor, v8Flags = [] }: Suite & { readonly floor: Side | undefined },
 ): Promise<void> {
-  const { keys, valueBytes, build, connections, json } = options;
+  const { keys, valueBytes, build, connections, isSerial, json } = options;
   const isCold = cases.has('disk');
   prepare?.('nodes');
   const cluster = await startRealCluster(nodes, join(build, 'bin/run.js'), {
     secure: cases.has('tls'),
     redis: options.hasOwnCore,
     nodeFlags: isCold ? COLD_FLAGS : [],
-    v8Flags,
   });
   prepare?.('client');
   process.stderr.write(`loading ${keys} values and warming up\n`);
-  const admin = cluster.client();
+  const namespace = isSerial ? 'serial' : 'default';
+  const admin = isSerial ? await cluster.serialClient(namespace) : cluster.client();
   const data = new (isCold ? LongKeys : DataSet)('mission', keys, valueBytes);
-  await data.load(admin);
+  await data.load(admin, 0, isSerial ? 'serial' : 'all');
   const tls = loadTls(devLogin(cluster.directoryOf('')));
-  const store = { build, connections, options: { endpoints: cluster.endpoints, tls } };
+  const store = { build, connections, options: { endpoints: cluster.endpoints, tls, namespace } };
   const clientSetup = { keys, valueBytes, isCold, store };
   const client = await startClient(clientSetup, [ROOMY_HEAP, ...v8Flags]);
   const probe = options.hasOwnCore ? await probeOwnCore(cluster) : undefined;
@@ -124,10 +124,13 @@ export async function runCases(args: string[], suite: Suite): Promise<never> {
     const { keys, valueBytes, load, cases, floorMs, warmUpMs } = options;
     if (options.hasOwnCore && cases.includes('tls'))
       throw new Error('the probe of --own-core has no certificate; run the case tls without it');
+    if (options.isSerial && suite.nodes === 1)
+      throw new Error('a single node sends no Paxos messages; run the benchmark modes instead');
     const cacheBytes = Math.min(CACHE_MAX_BYTES, Math.floor(CACHED_SHARE * keys * valueBytes));
     process.env['KV_NODE_CACHE_SIZE'] ??= `${cacheBytes}B`;
     const row = { ...ratesOf(load), valueBytes, keys, nodes: suite.nodes, nodeJs: process.version };
-    printReport(`quorum operations a second on ${options.build}`, [row], options);
+    const level = options.isSerial ? 'serial' : 'quorum';
+    printReport(`${level} operations a second on ${options.build}`, [row], options);
     const floor = floorMs === 0 ? undefined : await startFloor(options, suite);
     if (floor) await measure(floor, { durationMs: Math.min(warmUpMs, FLOOR_WARM_UP_MS), ...load });
     for (const group of suite.groups) {

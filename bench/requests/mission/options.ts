@@ -3,7 +3,7 @@ import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { BACKUP_LIMITS } from '../../../src/core/backup/backup-spec.js';
-import { BadOption, numberOf, positiveOf, sizeOf } from '../../support/flags.js';
+import { BadOption, isSerialOf, numberOf, positiveOf, sizeOf } from '../../support/flags.js';
 
 const text = (value: string | number) => ({ type: 'string', default: String(value) }) as const;
 
@@ -12,6 +12,7 @@ export const MACHINE_LOAD = { writes: 333, reads: 1_667, valueBytes: 10_000 } as
 
 const FLAGS = {
   case: text('steady'),
+  mode: text('lww'),
   share: text(1),
   writes: text(MACHINE_LOAD.writes),
   reads: text(MACHINE_LOAD.reads),
@@ -34,6 +35,9 @@ const FLAGS = {
   json: { type: 'boolean', default: false },
 } as const;
 
+/** The other cases do their work on the default namespace. */
+const SERIAL_CASES = ['steady', 'default-heap', 'idle', 'restart', 'disk'];
+
 export type Options = ReturnType<typeof parseOptions>;
 
 /** Parses the options of `mission` and `node-share`, which docs/internals/benchmarking.md describes. */
@@ -45,6 +49,9 @@ export function parseOptions(args: string[], knownCases: readonly string[]) {
   const unknown = cases.find((name) => !knownCases.includes(name));
   if (unknown !== undefined)
     throw new BadOption(`unknown case "${unknown}"; choose from ${knownCases.join(',')}`);
+  const isSerial = isSerialOf(flags.mode);
+  const other = cases.find((name) => !SERIAL_CASES.includes(name));
+  if (isSerial && other !== undefined) throw new BadOption(`the case ${other} needs --mode lww`);
   // These two are compared with it.
   if (cases.includes('idle') || cases.includes('restart')) cases.push('steady');
   if (!existsSync(resolve(flags.build, 'dist')))
@@ -56,6 +63,7 @@ export function parseOptions(args: string[], knownCases: readonly string[]) {
   const shares = flags.shares.split(',').map((share) => positiveOf('--shares', share));
   return {
     cases,
+    isSerial,
     load: { rate: positive('share') * (writes + reads), writeShare: writes / (writes + reads) },
     share: positive('share'),
     shares: [...new Set(shares)].sort((a, b) => a - b),

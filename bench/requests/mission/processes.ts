@@ -50,7 +50,7 @@ export async function startProbe(port: number): Promise<ChildProcess> {
 
 export interface Layout {
   readonly nodes: number;
-  /** For the servers and their clients, of kv and of the floor. */
+  /** For the clients and the floor. The nodes of kv start as they do for users. */
   readonly v8Flags?: readonly string[];
   /** Called before the processes of a role start. */
   readonly prepare?: (role: 'nodes' | 'client') => void;

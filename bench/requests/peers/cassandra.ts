@@ -8,14 +8,19 @@ import {
   needProgram,
   NotInstalled,
   Servers,
-  type Contender,
+  type SerialContender,
 } from './contender.js';
+
+interface Reply {
+  readonly rowLength: number;
+  wasApplied(): boolean;
+}
 
 /** The part of cassandra-driver that is used here. */
 interface Driver {
-  readonly types: { readonly consistencies: { readonly quorum: number } };
+  readonly types: { readonly consistencies: Readonly<Record<'quorum' | 'serial', number>> };
   readonly Client: new (options: object) => {
-    execute(query: string, values?: Buffer[], options?: object): Promise<{ rowLength: number }>;
+    execute(query: string, values?: Buffer[], options?: object): Promise<Reply>;
     shutdown(): Promise<void>;
   };
 }
@@ -61,8 +66,11 @@ export function findCassandra(home: string): Record<'lib' | 'agent' | 'version',
   );
 }
 
-/** Three Cassandra nodes at RF 3 and QUORUM. Like kv, a node syncs a write before it acknowledges it. */
-export async function startCassandra(): Promise<Contender> {
+/**
+ * Three Cassandra nodes at RF 3 and QUORUM. Like kv, a node syncs a write before it acknowledges it.
+ * With `isSerial`, reads use the level SERIAL.
+ */
+export async function startCassandra(isSerial: boolean): Promise<SerialContender> {
   const { lib, agent } = findCassandra(process.env.CASSANDRA_HOME ?? '');
   needProgram('java', 'install Java 17');
   const driver = needPackage('cassandra-driver') as Driver;
@@ -102,14 +110,19 @@ export async function startCassandra(): Promise<Contender> {
     "CREATE KEYSPACE bench WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}",
   );
   await client.execute('CREATE TABLE bench.kv (k blob PRIMARY KEY, v blob)');
-  const options = { prepare: true, consistency: driver.types.consistencies.quorum };
-  const run = (query: string, ...values: Uint8Array[]): Promise<{ rowLength: number }> =>
-    client.execute(query, values.map(asBuffer), options);
+  const { quorum, serial } = driver.types.consistencies;
+  const statement =
+    (query: string, consistency = quorum) =>
+    (...values: Uint8Array[]): Promise<Reply> =>
+      client.execute(query, values.map(asBuffer), { prepare: true, consistency });
+  const select = statement('SELECT v FROM bench.kv WHERE k = ?', isSerial ? serial : quorum);
+  const update = statement('UPDATE bench.kv SET v = ? WHERE k = ? IF EXISTS');
   return {
     pids: servers.pids,
     compilerSeconds: threadMeter(servers.pids, /^C[12] Compiler/),
-    put: (key, value) => run('INSERT INTO bench.kv (k, v) VALUES (?, ?)', key, value),
-    get: async (key) => (await run('SELECT v FROM bench.kv WHERE k = ?', key)).rowLength > 0,
+    put: statement('INSERT INTO bench.kv (k, v) VALUES (?, ?)'),
+    replace: async (key, value) => (await update(value, key)).wasApplied(),
+    get: async (key) => (await select(key)).rowLength > 0,
     stop: async () => {
       await client.shutdown();
       await servers.stop();
@@ -130,6 +143,8 @@ function settingsOf(host: string, [storagePort, clientPort]: readonly number[]):
     ...{
       commitlog_sync: 'batch',
       write_request_timeout: '10000ms',
+      // The default, v1, needs twice as many rounds for a conditional write or a SERIAL read.
+      paxos_variant: 'v2',
     },
     partitioner: 'org.apache.cassandra.dht.Murmur3Partitioner',
     seed_provider: [

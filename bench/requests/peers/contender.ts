@@ -18,6 +18,12 @@ export interface Contender {
   stop(): Promise<void>;
 }
 
+/** A store whose `get` is linearizable. Its `put` only loads the keys. */
+export interface SerialContender extends Contender {
+  /** Writes a value on the condition that the key exists, and resolves to whether it did. */
+  replace(key: Uint8Array, value: Uint8Array): Promise<boolean>;
+}
+
 /** A program or client library is missing. The message says how to get it. */
 export class NotInstalled extends Error {}
 

@@ -1,18 +1,19 @@
 import { Client, credentials } from '@grpc/grpc-js';
 import { ProtoReader } from '../../../src/rpc/wire/proto-reader.js';
 import { ProtoWriter } from '../../../src/rpc/wire/proto-writer.js';
-import { freePorts, needProgram, Servers, type Contender } from './contender.js';
+import { freePorts, needProgram, Servers, type SerialContender } from './contender.js';
 
 const TIMEOUT_MS = 10_000;
 /** Field numbers of etcd's messages. A put and a range have their key in field 1, and a put its value in 2. */
 const RANGE_KVS = 2;
 const TXN = { compare: 1, success: 2, succeeded: 2, responses: 3 };
 const OP = { range: 1, put: 2 };
-const COMPARE = { target: 2, key: 3, revision: 6 };
+const COMPARE = { result: 1, target: 2, key: 3, revision: 6 };
 const KEY_VALUE = { revision: 3, value: 5 };
 const BY_REVISION = 2;
+const GREATER = 1;
 
-export interface Etcd extends Contender {
+export interface Etcd extends SerialContender {
   /** Moves an amount from the first account to the second. Balances are decimal text. */
   transfer(keys: readonly [Uint8Array, Uint8Array], amount: number): Promise<void>;
 }
@@ -61,12 +62,26 @@ export async function startEtcd(): Promise<Etcd> {
     pids: servers.pids,
     put: (key, value) => call('Put', message([1, key], [2, value])),
     get: async (key) => fieldsAt(await call('Range', message([1, key])), [RANGE_KVS]).length > 0,
+    replace: (key, value) => replace(call, key, value),
     transfer: (keys, amount) => transfer(call, keys, amount),
     stop: async () => {
       for (const client of clients) client.close();
       await servers.stop();
     },
   };
+}
+
+/** A missing key has the revision 0. */
+async function replace(call: Call, key: Uint8Array, value: Uint8Array): Promise<boolean> {
+  const exists = message(
+    [COMPARE.result, GREATER],
+    [COMPARE.target, BY_REVISION],
+    [COMPARE.key, key],
+    [COMPARE.revision, 0],
+  );
+  const put = message([OP.put, message([1, key], [2, value])]);
+  const reply = await call('Txn', message([TXN.compare, exists], [TXN.success, put]));
+  return numberAt(reply, TXN.succeeded) === 1;
 }
 
 /** Reads both accounts in one call, and writes them in another unless one has changed. */

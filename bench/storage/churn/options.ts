@@ -4,7 +4,7 @@ import { parseArgs } from 'node:util';
 import { DEFAULT_SETTINGS, SETTINGS } from '../../../src/core/settings.js';
 import { parseDuration } from '../../../src/stdx/duration.js';
 import { ROOT } from '../../../test/support/processes/staged-process.js';
-import { BadOption, numberOf, positiveOf, sizeOf } from '../../support/flags.js';
+import { BadOption, isSerialOf, numberOf, positiveOf, sizeOf } from '../../support/flags.js';
 
 export type Options = ReturnType<typeof optionsOf>;
 
@@ -16,7 +16,7 @@ export function optionsOf(args: string[]) {
       mode: { type: 'string', default: 'lww' },
       rate: { type: 'string' },
       minutes: { type: 'string', default: '60' },
-      'control-minutes': { type: 'string', default: '5' },
+      'control-minutes': { type: 'string' },
       ttl: { type: 'string', default: '1m' },
       'hint-window': { type: 'string', default: '2m' },
       size: { type: 'string', default: '300B' },
@@ -25,8 +25,6 @@ export function optionsOf(args: string[]) {
       json: { type: 'boolean', default: false },
     },
   });
-  if (values.mode !== 'lww' && values.mode !== 'serial')
-    throw new BadOption(`--mode must be lww or serial, not "${values.mode}"`);
   const launcher = resolve(values.build, 'bin/run.js');
   if (!existsSync(launcher))
     throw new BadOption(
@@ -36,10 +34,11 @@ export function optionsOf(args: string[]) {
   if (hintWindowMs < SETTINGS['hint-window'].min || hintWindowMs >= DEFAULT_SETTINGS.graceMs)
     throw new BadOption('--hint-window must be at least 10s, and below the default grace');
   return {
-    isSerial: values.mode === 'serial',
+    isSerial: isSerialOf(values.mode),
     rate: values.rate === undefined ? undefined : positiveOf('--rate', values.rate),
     durationMs: 60_000 * positiveOf('--minutes', values.minutes),
-    controlMs: 60_000 * numberOf('--control-minutes', values['control-minutes']),
+    // Serial writes slow down once their receipts expire, so a shorter control is too fast.
+    controlMs: 60_000 * numberOf('--control-minutes', values['control-minutes'] ?? values.minutes),
     ttlMs: durationOf('--ttl', values.ttl),
     hintWindowMs,
     valueBytes: sizeOf('--size', values.size),

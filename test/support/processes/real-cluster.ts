@@ -108,13 +108,14 @@ export class RealCluster {
   /** A client with a copy of the ring; the caller closes it. */
   client(
     endpoints: readonly Endpoint[] = this.running().map(({ client }) => client),
-    { direct = true } = {},
+    { direct = true, namespace = 'default' } = {},
   ): KvClient {
     const env = systemEnv();
     return new KvClient({
       ...env,
       endpoints,
       direct,
+      namespace,
       transport: new GrpcClientTransport(env, this.#login),
     });
   }

@@ -197,6 +197,7 @@ describe('the figures of a release', () => {
       ['work', run('scan', 'backup', 'repair')],
       ['plans', run('join', 'decommission')],
       ['core', run('search', ...NODE_WORK)],
+      ['steady-serial', runOf([cases.serial ?? caseOf('steady', 5)])],
       ['soak', runOf([cases.soak ?? { rows: [total] }])],
     );
     return passage('goals', { ...common, ...results })
@@ -214,6 +215,42 @@ describe('the figures of a release', () => {
     [{ disk: caseOf('disk', 17) }, '17 ms from disk (a bare Node.js server took 17', '**no**'],
   ])('call the latency goal met only if every case counted and met it: %#', (cases, text, met) => {
     expect(goalOf('under 10 ms', cases)).toEqual([expect.stringContaining(text), met]);
+  });
+
+  it('give serial mode its own verdict on latency', () => {
+    const cases = { serial: caseOf('steady', 12) };
+    expect(goalOf('`lww`', cases)?.[1]).toBe('yes');
+    expect(goalOf('`serial`', cases)).toEqual([
+      expect.stringContaining('12 ms for reads'),
+      '**no**',
+    ]);
+  });
+
+  it('size a serial cluster by the CPU time of its writes and reads', () => {
+    const costs = { 'lww put': 500, 'serial put': 2_000, 'lww get': 100, 'serial get': 200 };
+    const rows = Object.entries(costs).map(([name, us]) => ({
+      case: name,
+      nodesCpuUs: us,
+      failed: 0,
+    }));
+    const results = resultsOf(['core', coreOf(0.9)], ['modes', runOf([{ rows }])]);
+    expect(passage('core', results)).toMatch(/a write takes 4\.0 times .* a read 2\.0 times/);
+    expect(passage('held', results)).toContain('300 writes and 1,000 reads a second in `serial`');
+    expect(passage('sizes', results)).toContain('|1 TB|3|2 TB|4 GB|900|4,500|300|1,500|');
+  });
+
+  it('add conditional writes and transfers to the comparison', () => {
+    const row = { perSecond: 900, p99Ms: 4, nodesCpuUs: 200, failed: 0 };
+    const rows = [
+      { ...row, case: 'one tag' },
+      { ...row, case: 'two tags', nodesCpuUs: 700 },
+    ];
+    const bank = runOf([64, 2].map((many) => ({ title: `transfers: ${many} in flight`, rows })));
+    const serial = runOf([{ rows: [{ ...row, store: 'kv', case: 'conditional put' }] }]);
+    const results = { ...measured, bank, 'peers-serial': serial };
+    expect(passage('peers', results)).toContain('|conditional put|900 (200)|');
+    expect(passage('peers', results)).toContain('|two tags|900 (700)|4.0|');
+    expect(passage('held', results)).toContain('as 3.5 `serial` writes');
   });
 
   const slowSoak = { rows: [{ verdict: 'passed', lastHalfWriteP99Ms: 80, lastHalfReadP99Ms: 5 }] };
