@@ -1,8 +1,12 @@
 import { randomInt } from 'node:crypto';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import type { KvClient } from '../../src/client/client.js';
 import { eachAtOnce } from '../../src/stdx/at-once.js';
 import { utf8Encode } from '../../src/stdx/bytes.js';
+import { kv } from '../movement/restore-cost.js';
 import { closedLoop, type Round } from '../support/closed-loop.js';
 import { BadOption, numberOf, positiveOf } from '../support/flags.js';
 import type { RealCluster } from '../support/real-cluster.js';
@@ -19,7 +23,8 @@ import {
 
 /**
  * Measures transfers within a tag, across tags and to one merchant, beside etcd's. It then audits
- * busy accounts, checks that no money was made or lost, and lets 30 clients read and write one key.
+ * busy accounts, checks the total, also in a restore of a backup under transfers, and lets 30 clients
+ * read and write one key.
  *
  *     npm run bench -- bank [--seconds 10] [--warm-up 15] [--accounts 10000] [--json]
  */
@@ -145,11 +150,37 @@ async function audit({ pids }: RealCluster, client: KvClient): Promise<object[]>
   }));
 }
 
-async function checkTotal(client: KvClient): Promise<void> {
+async function checkTotal(client: KvClient, namespace: string = SERIAL.namespace): Promise<void> {
   let total = 0;
-  for await (const entry of client.scan(SERIAL)) total += Number(entry.text());
+  for await (const entry of client.scan({ namespace })) total += Number(entry.text());
   const surplus = total - accounts * OPENING_BALANCE;
-  if (surplus !== 0) throw new Error(`the total of all accounts has changed by ${surplus}`);
+  if (surplus !== 0)
+    throw new Error(`the total of all accounts in ${namespace} has changed by ${surplus}`);
+}
+
+/** Backs the accounts up during transfers, and checks the total of their restore. */
+async function restore(cluster: RealCluster, client: KvClient): Promise<object> {
+  const dir = mkdtempSync(join(tmpdir(), 'kv-bench-'));
+  const timed = async (args: readonly string[]): Promise<number> => {
+    const startMs = performance.now();
+    await kv(cluster, args);
+    return Math.round(performance.now() - startMs);
+  };
+  const load = { isOver: false, transfers: 0 };
+  const keepPaying = async (): Promise<void> => {
+    for (; !load.isOver; load.transfers++) await transfer(client, twoOf(accounts));
+  };
+  try {
+    const [backupMs] = await Promise.all([
+      timed(['backup', 'create', dir]).finally(() => (load.isOver = true)),
+      ...Array.from({ length: AUDITED_IN_FLIGHT }, keepPaying),
+    ]);
+    const restoreMs = await timed(['restore', dir, '-n', SERIAL.namespace, '--as', 'restored']);
+    await checkTotal(client, 'restored');
+    return { transfers: load.transfers, backupMs, restoreMs };
+  } finally {
+    rmSync(dir, { recursive: true });
+  }
 }
 
 /** Each rival has its own client, with the default timeouts. */
@@ -191,6 +222,11 @@ await withSerialCluster(async (cluster, client) => {
   }
   printReport(`audits of ${AUDITED} busy accounts`, await audit(cluster, client), flags);
   await checkTotal(client);
+  printReport(
+    'a backup during transfers, and its restore',
+    [await restore(cluster, client)],
+    flags,
+  );
   printReport(`${RIVALS} clients read and write one key`, [await compete(cluster)], flags);
 });
 process.exit();
