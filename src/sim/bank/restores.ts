@@ -15,6 +15,7 @@ import { MemoryWorkFolder } from '../memory-work-folder.js';
 import type { ModeParts } from '../run/mode-workload.js';
 import { chanceOf } from '../run/world.js';
 import { NAMESPACE } from '../serial/serial-calls.js';
+import { untilBeatMs } from '../serial/serial-workload.js';
 import { pick } from '../workload/key-space.js';
 import { restoreProblems, type Restored, type Transfer } from './check-books.js';
 import { MemoryBackups } from './memory-backups.js';
@@ -24,8 +25,10 @@ const ORDER = {
   namespaces: [],
   bytesPerSecond: BACKUP_LIMITS.bytesPerSecond.default,
 };
-/** The longest time between two backups. */
+/** About the longest time between two backups. */
 const PAUSE_MS = 20_000;
+/** The time that a backup may take to choose its cut. */
+const LEAD_MS = 10;
 const ALONE = { worker: 1, workers: 1, job: 0, jobs: 1 };
 
 /** Backs the bank up while it runs, and checks what a restore of each backup would write. */
@@ -50,19 +53,25 @@ export class Restores {
 
   start(): void {
     const { cluster } = this.#parts.world;
-    cluster.scheduler.after(this.#random.nextFloat() * PAUSE_MS, () => {
-      if (this.#isStopped) return;
-      this.start();
-      if (cluster.running().length === 0) return;
-      const { node, process } = pick(cluster.running(), this.#random);
-      const applied = new Set(this.#transfers.filter(({ outcome }) => outcome === 'applied'));
-      // A fault may refuse or fail the backup. Any other error is a bug, and stops the simulation.
-      process.after(0, () => {
-        void node.backups
-          .call({ action: 'create', order: ORDER }, LIMITS.requestMs)
-          .then(({ job }) => job && this.#begun.set(job.id, applied), expected);
-      });
-    });
+    const pauseMs = this.#random.nextFloat() * PAUSE_MS;
+    // Most transfers start on the beat, and a backup between them would find nothing in flight.
+    const beatMs = untilBeatMs(cluster.scheduler.nowMs() + pauseMs, this.#random);
+    cluster.scheduler.after(
+      Math.max(0, pauseMs + beatMs - this.#random.nextFloat() * LEAD_MS),
+      () => {
+        if (this.#isStopped) return;
+        this.start();
+        if (cluster.running().length === 0) return;
+        const { node, process } = pick(cluster.running(), this.#random);
+        const applied = new Set(this.#transfers.filter(({ outcome }) => outcome === 'applied'));
+        // A fault may refuse or fail the backup. Any other error is a bug, and stops the simulation.
+        process.after(0, () => {
+          void node.backups
+            .call({ action: 'create', order: ORDER }, LIMITS.requestMs)
+            .then(({ job }) => job && this.#begun.set(job.id, applied), expected);
+        });
+      },
+    );
   }
 
   stop(): void {

@@ -9,7 +9,9 @@ import { SerialCoordinator } from '../../../src/node/serial/serial-coordinator.j
 import { StepDraft } from '../../../src/node/serial/step-draft.js';
 import { WideTransactions } from '../../../src/node/serial/wide-transaction.js';
 import { LogReader } from '../../../src/restore/log-reader.js';
+import { auditProblems } from '../../../src/sim/bank/check-books.js';
 import type { Cell, Change, SerialIntent } from '../../../src/sim/serial/check-serial.js';
+import { BackupDir, nowOf } from '../../support/restore/backup-dir.js';
 import { OWNERS, GroupCluster, X, Y } from '../../support/serial/group-cluster.js';
 import { both, expectCaught, inMethod } from '../../support/sim/find-violation.js';
 
@@ -149,6 +151,20 @@ const deciderForgotten: Story = async () => {
   return await stage.verdict(['b']);
 };
 
+/** The logs are sealed after the decider has applied a transfer that began after the cut. */
+const sealedMidway: Story = async () => {
+  const stage = await GroupCluster.open();
+  const cutMs = Math.floor(nowOf(stage));
+  await stage.scheduler.advance(5);
+  stage.hold(X, 'resolve', 'b');
+  await stage.call(X, transfer('a', 'b'));
+  const backups = new BackupDir(stage);
+  backups.take(undefined, cutMs);
+  const restored = Object.entries(await backups.content());
+  const [problem] = auditProblems(new Map(restored.map(([key, value]) => [key, Number(value)])));
+  return problem;
+};
+
 const unstoredAbort = inMethod(StepDraft.prototype, 'abort', () => () => ({
   kind: 'stepped',
   result: { kind: 'aborted', passedMs: 0 },
@@ -245,6 +261,7 @@ const BUGS: readonly (readonly [bug: string, story: Story, plant: Plant, complai
   ['an outcome applies a late intent', lateDuplicate, unfenced, NO_ORDER],
   ['each partition judges expiry alone', lockExpires, separateExpiries, NO_ORDER],
   ['the decider keeps the receipt', repeatWithOtherDecider, receiptInDecider, NO_ORDER],
+  ['a restore has no common cut', sealedMidway, noCut, /add up to -5/],
   ['a full disk refuses to resolve an intent', disksFill, noRoomToFinish, BLOCKED],
   [
     'the heirs of a forgotten decider do not abort',
@@ -263,7 +280,6 @@ it.each(BUGS)('the checker catches it when %s', async (...[, story, plant, compl
 it.each([
   ['an abort is not stored', unstoredAbort, 'books-differ'],
   ['a backup does not wait for the transactions before its cut', noBarrier, 'books-differ'],
-  ['a restore has no common cut', noCut, 'books-differ'],
 ] as const)('the bank workload catches it when %s', async (_, plant, rule) => {
   await expectCaught({
     mode: 'bank',
