@@ -1,10 +1,12 @@
-"""Puts, gets, compares and sets, and scans. docs/coding/grpc.md shows how to run it."""
+"""Puts, gets, compares and sets, transfers, and scans. docs/coding/grpc.md shows how to run it."""
 
 import argparse
 import os
 import sys
+import uuid
 from pathlib import Path
 
+from kv.v1.kv_pb2 import Condition, Write
 from kv_client import Client, ConditionFailed, KvError, OutcomeUnknown
 
 
@@ -21,6 +23,16 @@ def deposit(kv, account, amount):
     raise ConditionFailed("KV_CONDITION_FAILED", f"{account!r} keeps changing; try again later")
 
 
+def transfer(kv, transfer_id, payer, payee, amount):
+    """Moves money if the payer has enough. After OutcomeUnknown, repeat it with the same id."""
+    kv.transact(
+        [Condition(key=payer, kind=">=", operand=str(amount))],
+        [Write(key=payer, kind="add", amount=str(-amount)),
+         Write(key=payee, kind="add", amount=str(amount))],
+        transfer_id,
+    )
+
+
 def run(kv):
     version = kv.put(b"account:ana", b"100")
     value, _ = kv.get(b"account:ana")
@@ -32,7 +44,12 @@ def run(kv):
     except ConditionFailed:
         print("a write with the old version is refused")
 
-    kv.put(b"account:bob", b"50")
+    kv.put(b"cash", b"1000")
+    kv.put(b"account:bob", b"0")
+    transfer_id = str(uuid.uuid4())
+    for _ in range(2):  # The second call changes nothing.
+        transfer(kv, transfer_id, b"cash", b"account:bob", 50)
+
     # A scan returns keys in token order.
     for key, value in sorted(kv.scan(b"account:")):
         print(key.decode(), "=", value.decode())

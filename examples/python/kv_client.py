@@ -45,7 +45,7 @@ class KvError(Exception):
 
 
 class ConditionFailed(KvError):
-    """A compare-and-set found another version, and wrote nothing."""
+    """A condition did not hold, so nothing was written."""
 
 
 class OutcomeUnknown(KvError):
@@ -109,12 +109,19 @@ class Client:
         """
         _check_size(value)
         kind = "absent" if version is None else "version"
-        transaction = kv_pb2.Transaction(
-            conditions=[kv_pb2.Condition(key=key, kind=kind, version=version)],
-            writes=[kv_pb2.Write(key=key, kind="put", value=value)],
+        return self.transact(
+            [kv_pb2.Condition(key=key, kind=kind, version=version)],
+            [kv_pb2.Write(key=key, kind="put", value=value)],
             # With an id, a retry gets the first result instead of failing on its own write.
-            id=str(uuid.uuid4()),
+            str(uuid.uuid4()),
         )
+
+    def transact(self, conditions, writes, request_id):
+        """Applies all writes, to any keys, if all conditions hold. Otherwise raises ConditionFailed.
+
+        Returns their version. For 24 hours, a call with the same id only repeats the first result.
+        """
+        transaction = kv_pb2.Transaction(conditions=conditions, writes=writes, id=request_id)
 
         def send(kv, options, maybe_applied):
             transaction.retry = maybe_applied
