@@ -2,8 +2,9 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { defined } from '../../support/defined.js';
+import { commandsOf } from '../site.js';
 import { POLL } from './control-plane.js';
-import { linesOf, Platform } from './platform.js';
+import { Platform } from './platform.js';
 import { FIVE, PodCluster } from './pod-cluster.js';
 
 // The machines are in one zone, so only the hosts keep a key's replicas apart.
@@ -45,7 +46,7 @@ it(
     expect(hosts.sort()).toEqual(FIVE.map((name) => `${name} ${joinedOn(name)}`));
     expect(cluster.logOf(defined(lost[0]))).toContain('--host a4 has no effect');
 
-    const drain = linesOf('drain-a-machine').join('\n').replaceAll('m1', 'a1');
+    const drain = commandsOf('docs/reference/kubernetes.md#drain-a-machine').replaceAll('m1', 'a1');
     expect((await cluster.outagesOf(() => site.shell(drain))).at(-1)).toEqual(podsOn('a1'));
     await cluster.expectEviction(defined(podsOn('a3')[0]), /disruption budget/);
     await cluster.endLoad();

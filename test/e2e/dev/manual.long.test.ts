@@ -34,6 +34,7 @@ const NOT_RUN: Readonly<Record<string, string>> = {
   'docs/reference/incidents.md#most-owners-of-a-range-are-lost (2)': 'needs dead nodes',
   'docs/reference/incidents.md#nodes-were-restored-from-snapshots': 'needs dead nodes',
   'docs/operating/kubernetes.md': 'needs Kubernetes; test/deploy runs its procedures',
+  'docs/reference/kubernetes.md': 'needs Kubernetes; test/deploy runs its procedures',
   'docs/reference/load-testing.md#choosing-a-load': 'takes minutes; bench.test.ts runs short loads',
   'docs/coding/consistency.md#locks': 'needs jq',
   'docs/coding/testing.md': 'test-store.test.ts runs it',

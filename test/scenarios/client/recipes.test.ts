@@ -10,9 +10,9 @@ import { clientAddressOf } from '../../../src/sim/sim-machine.js';
 
 const MINUTE_MS = 60_000;
 
-/** Runs a recipe's function from the guide on a simulated cluster, whose time can pass quickly. */
+/** Runs a recipe's function from the manual on a simulated cluster, whose time can pass quickly. */
 async function recipe(anchor: string, name: string) {
-  const [setUp, program] = blocksOf('docs/coding/client.md')
+  const [setUp, program] = blocksOf('docs/reference/client.md')
     .filter(({ section }) => section.endsWith(`#${anchor}`))
     .map(({ code }) => code);
   const ttl = /--default-ttl (\S+)/.exec(defined(setUp))?.[1];
