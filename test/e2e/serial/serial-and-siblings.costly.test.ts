@@ -119,6 +119,16 @@ describe('siblings mode', () => {
 });
 
 describe('serial mode', () => {
+  it('passes the tests of the bank example', async () => {
+    await kv('namespace create wallet-test --mode serial');
+    const tests = fileURLToPath(new URL('../../../examples/bank/bank.test.mjs', import.meta.url));
+    const program = stage.run([process.execPath, '--test', '--test-reporter=tap', tests], {
+      env: { KV_ENDPOINTS: cluster.endpoints() },
+    });
+    expect((await program.ended).code, program.stdout).toBe(0);
+    expect(program.stdout).toContain('# pass 7\n');
+  });
+
   it('applies a transfer once per id, and exits with 4 when the balance is too low', async () => {
     await client.put('{bob}:a', '150', accounts);
     const transfer = 'txn -n accounts --if {bob}:a>=100 --add {bob}:a=-100 --add {bob}:b=100';
