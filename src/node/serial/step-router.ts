@@ -57,7 +57,8 @@ export class StepRouter {
   /** Most delays are short, and a few outlast the time for which an intent may hold its keys. */
   #routeLate(routed: RoutedStep, done: Done): void {
     const { context, random } = this.#parts;
-    const delayMs = 1.25 * SERIAL_LIMITS.holdMs * random.nextFloat() ** 4;
+    const chance = random.nextFloat();
+    const delayMs = 1.25 * SERIAL_LIMITS.holdMs * chance * chance * chance * chance;
     context.clock.after(delayMs, () => this.#route(routed, done));
   }
 
