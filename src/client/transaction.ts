@@ -1,8 +1,9 @@
 import { adviseProgram } from '../core/caller-advice.js';
-import { KvError } from '../core/errors.js';
+import { expected, KvError } from '../core/errors.js';
 import type { SnapshotRequest } from '../core/operations.js';
 import type { KeyState, PartitionSnapshot } from '../core/snapshot.js';
 import {
+  conditionsRefusal,
   partitionRefusal,
   sumOf,
   TRANSACTION_KEYS_MAX,
@@ -84,24 +85,38 @@ export async function runTransaction<T>(
   const deadlineMs = clock.monotonicMs() + parts.timeoutMs;
   const keys = new Map<string, Uint8Array>();
   let age: Version | undefined;
+  const turnOf = (holdMs: number): SnapshotRequest['turn'] => {
+    const ms = Math.floor(clock.wallMs());
+    age ??= { ms, logical: 0, writerHi: random.nextU32(), writerLo: random.nextU32() };
+    return { age, holdMs };
+  };
   let holdMs = 0;
   for (let attempts = 1, start = FRESH; ; attempts++) {
     const beganMs = clock.monotonicMs();
-    const attempt = new Attempt(parts, start);
+    const keysRead = (): readonly Uint8Array[] => {
+      for (const [name, { key }] of attempt.conditions) keys.set(name, key);
+      return [...keys.values()];
+    };
+    const attempt: Attempt = new Attempt(parts, start, () =>
+      startOf(parts, { keys: keysRead(), turn: turnOf(0) }, parts.timeoutMs),
+    );
     const end = await attempt.run(body);
     if (!(end instanceof KvError)) return end.result;
     // The delay shrinks with each conflict. A growing one would let the last winner, which does
     // not wait at all, starve the other clients.
     const boundMs = Math.min(DELAY_MAX_MS, DELAY_ATTEMPTS * (clock.monotonicMs() - beganMs));
-    if (attempts > 1) await pause(clock, 1 + (boundMs / attempts) * random.nextFloat());
+    if (attempts > 1 && attempt.next === undefined)
+      await pause(clock, 1 + (boundMs / attempts) * random.nextFloat());
     const leftMs = deadlineMs - clock.monotonicMs();
     if (leftMs <= 0) throw timedOut(end, attempts);
-    for (const [name, { key }] of attempt.conditions) keys.set(name, key);
-    const ms = Math.floor(clock.wallMs());
-    age ??= { ms, logical: 0, writerHi: random.nextU32(), writerLo: random.nextU32() };
     holdMs = Math.min(TURN_MAX_MS, Math.ceil(holdMs + TURN_MS + 2 * attempt.bodyMs));
-    const turn = attempt.hasWrites ? { age, holdMs } : undefined;
-    start = await startOf(parts, { keys: [...keys.values()], turn }, leftMs);
+    const turn = turnOf(attempt.hasWrites ? holdMs : 0);
+    const next =
+      attempt.next ?? (await startOf(parts, { keys: keysRead(), turn }, leftMs).catch(expected));
+    // Without the conflicts, that read would have had all the time.
+    if (next instanceof KvError)
+      throw next.code === 'KV_READ_TIMEOUT' ? timedOut(next, attempts) : next;
+    start = next;
   }
 }
 
@@ -122,7 +137,7 @@ async function startOf(
   const states = keys.map(
     (key, at) => [toHex(key), { key, state: snapshot.entries[at]! }] as const,
   );
-  return { states: new Map(states), turn: turn?.age };
+  return { states: new Map(states), turn: turn?.holdMs === 0 ? undefined : turn?.age };
 }
 
 function timedOut(conflict: KvError, attempts: number): KvError {
@@ -138,14 +153,18 @@ class Attempt implements TransactionScope {
   readonly conditions = new Map<string, Condition>();
   /** How long the function has taken. */
   bodyMs = 0;
+  /** The snapshot that has shown a conflict. The next attempt can start from it. */
+  next: Start | undefined;
   readonly #parts: TransactionParts;
   readonly #start: Start;
+  readonly #snapshot: () => Promise<Start>;
   readonly #reads = new Map<string, Promise<GetResult>>();
   readonly #writes = new Map<string, TransactionWrite>();
   #isOver = false;
 
-  constructor(parts: TransactionParts, start: Start) {
+  constructor(parts: TransactionParts, start: Start, snapshot: () => Promise<Start>) {
     this.#parts = parts;
+    this.#snapshot = snapshot;
     this.#start = start;
   }
 
@@ -258,7 +277,12 @@ class Attempt implements TransactionScope {
     const isValid =
       writes.length === 0 &&
       (conditions.size < 2 || [...conditions.keys()].every((name) => states.has(name)));
-    if (isValid && !hasId && turn === undefined) return undefined;
+    if (writes.length === 0 && !hasId && turn === undefined) {
+      if (isValid) return undefined;
+      // A commit would lock the keys, and a snapshot seldom does.
+      const now = await this.#snapshot();
+      if (now !== FRESH) return this.#conflictWith(now, conditions);
+    }
     // A commit ends the turn only in the partitions of its keys.
     for (const [name, { key, state }] of turn === undefined ? [] : states)
       if (conditions.size < TRANSACTION_KEYS_MAX) conditions.set(name, conditionOf(key, state));
@@ -270,6 +294,14 @@ class Attempt implements TransactionScope {
       if (isConflict && error.outcome === 'not_applied') return isValid ? undefined : error;
       throw error;
     }
+  }
+
+  #conflictWith(now: Start, conditions: ReadonlyMap<string, Condition>): KvError | undefined {
+    this.next = now;
+    return conditionsRefusal([...conditions.values()], (key) => {
+      const { value, version } = now.states.get(toHex(key))?.state ?? {};
+      return value && version && { value, version };
+    });
   }
 }
 

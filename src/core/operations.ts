@@ -31,7 +31,10 @@ export interface SnapshotRequest extends DirectFields {
   readonly key: Uint8Array;
   readonly keys: readonly Uint8Array[];
   readonly keysOnly: boolean;
-  /** Waits for the keys, and keeps other writers waiting for `holdMs` or until a `transact` with this age. */
+  /**
+   * Waits for the keys, and keeps other writers waiting for `holdMs`, if that is not 0, or until a
+   * `transact` with this age. Requests with one age and the same keys are copies of one call.
+   */
   readonly turn?: { readonly age: Version; readonly holdMs: number } | undefined;
   readonly level: string;
   readonly trace: boolean;

@@ -2,7 +2,7 @@ import { KvError, type ErrorCode } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { DataReply } from '../../core/messages.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
-import { isWrite, type ClientRequest, type ClientResult } from '../../core/operations.js';
+import { isWide, isWrite, type ClientRequest, type ClientResult } from '../../core/operations.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
 import type { Step, StepResult } from '../../core/serial/steps.js';
 import { OperationTimer } from '../routing/operation-timers.js';
@@ -42,6 +42,8 @@ interface ForwardingQuery {
   readonly address: PartitionAddress;
   /** This node's disk hangs, so its ballots would lose to all others. */
   readonly avoidsSelf: boolean;
+  /** The request probably waits for a lock already, and must meet its other copies. */
+  readonly isWaiting?: boolean;
 }
 
 /** Returns the route of a client's request, or undefined if this node coordinates it. @throws KvError */
@@ -50,9 +52,13 @@ export function forwardingOf(
   namespace: Namespace,
   query: ForwardingQuery & { readonly request: ClientRequest },
 ): ForwardRoute | undefined {
-  const route = ownerOf(parts, namespace, query);
+  const { request, address, avoidsSelf } = query;
+  const isWaiting =
+    request.kind === 'transact'
+      ? request.isRetry === true && isWide(request)
+      : request.kind === 'snapshot' && request.turn !== undefined;
+  const route = ownerOf(parts, namespace, { address, avoidsSelf, isWaiting });
   if (route === undefined) return undefined;
-  const { request } = query;
   if (!isWrite(request)) return { request, ...route };
   const stamped = { ...request, version: request.version ?? parts.context.hlc.issue('order') };
   const repeatable = stamped.kind === 'transact' ? { ...stamped, isRetry: true } : stamped;
@@ -63,16 +69,16 @@ export function forwardingOf(
  * Chooses the owner that should coordinate a request, or returns undefined if this node does.
  *
  * A request goes to the first live owner in the home data centre. Without a home, it goes to the
- * first of all owners, but only after a lost ballot or while this node's disk hangs. Rival
+ * first of all owners, but only after a lost ballot, while it waits for a lock, or while this node's disk hangs. Rival
  * coordinators then share one queue, and stop cancelling each other's ballots.
  * @throws KvError
  */
 export function ownerOf(
   { context, contended, failedOwners }: ProposerParts,
   { home }: Namespace,
-  { address, avoidsSelf }: ForwardingQuery,
+  { address, avoidsSelf, isWaiting = false }: ForwardingQuery,
 ): Owner | undefined {
-  const isContended = avoidsSelf || contended.has(address);
+  const isContended = avoidsSelf || isWaiting || contended.has(address);
   if (home === undefined && !isContended) return undefined;
   const { router, plans, metadata, clock } = context;
   const { members = [], maintenance = [] } = metadata.current()?.metadata ?? {};

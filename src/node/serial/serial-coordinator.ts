@@ -27,6 +27,7 @@ import type { ReplicaPlan } from '../routing/replica-plan.js';
 import { neededIn } from '../routing/requirement.js';
 import type { TraceRecorder } from '../routing/trace-recorder.js';
 import type { CompletedCommand, Submission } from './batch.js';
+import { CallCopies } from './call-copies.js';
 import type { Command, Effect, Fallback } from './commands.js';
 import { forward, forwardingOf, hedgeForward, isFailure, type ForwardRoute } from './forwarding.js';
 import { nameOf, type Lane } from './lanes.js';
@@ -39,7 +40,7 @@ import { SERIAL_LIMITS } from './serial-limits.js';
 import type { Snapshot } from './snapshot.js';
 import { StepRouter } from './step-router.js';
 import { votersOf, type Voters } from './voters.js';
-import { WideSnapshot } from './wide-snapshot.js';
+import { readWide } from './wide-snapshot.js';
 import { WideTransactions } from './wide-transaction.js';
 
 /** A validated client request. Times are monotonic. */
@@ -89,6 +90,7 @@ export class SerialCoordinator {
   readonly #proposers = new ChurnMap<string, Proposer>();
   readonly #resolver: Resolver;
   readonly #transactions: WideTransactions;
+  readonly #snapshots = new CallCopies<PartitionSnapshot>();
   /** Runs one step of a transaction across partitions. */
   readonly step: RunStep;
 
@@ -179,7 +181,7 @@ export class SerialCoordinator {
     const { clock } = this.#parts.context;
     const sentMs = clock.monotonicMs();
     forward(this.#parts, { deadlineMs, ...route }, (result) => {
-      if (!isFailure(result)) {
+      if (!isFailure(result) || result.code === 'KV_CONTENDED') {
         done(result);
         return;
       }
@@ -210,8 +212,9 @@ export class SerialCoordinator {
       return;
     }
     // A turn only saves attempts, so a cluster that has none yet ignores it.
-    const hasTurn = request.kind === 'snapshot' && request.turn && this.#hasTransactions();
-    if (hasTurn === true || (isNew && isWide(request))) {
+    const hasTurn =
+      request.kind === 'snapshot' && (request.turn?.holdMs ?? 0) > 0 && this.#hasTransactions();
+    if (hasTurn || (isNew && isWide(request))) {
       void this.#runWide(address, operation).then(
         (ending) => done(this.#resultOf(operation, ending)),
         (error: unknown) => done(expected(error)),
@@ -247,8 +250,14 @@ export class SerialCoordinator {
         const part = { ...request, key: keys[0]!, keys, keysOnly, trace: false, turn: undefined };
         return this.#readPart(voters.namespace, { ...operation, request: part, trace: undefined });
       };
-      const parts = { context, step: this.step, transactions: this.#transactions, read };
-      const snapshot = await new WideSnapshot(parts, task, request).run().catch(failAsRead);
+      const parts = {
+        context,
+        step: this.step,
+        transactions: this.#transactions,
+        copies: this.#snapshots,
+        read,
+      };
+      const snapshot = await readWide(parts, task, request).catch(failAsRead);
       return { effect: { kind: 'snapshot', snapshot }, round: { voters, acks: () => [] } };
     }
     const write = this.#commandOf(request);

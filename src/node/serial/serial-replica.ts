@@ -18,6 +18,7 @@ import type { CommitQueue } from './commit-queue.js';
 import type { Lane, Lanes } from './lanes.js';
 import type { RangeState } from './range-state.js';
 import type { StepTask } from './resolver.js';
+import { stepDeadlineMs } from './wide-transaction.js';
 
 export interface SerialReplicaParts extends ContextParts<'clock' | 'metadata'> {
   readonly hlc: HlcService;
@@ -106,7 +107,15 @@ export class SerialReplica {
         return;
       case 'step':
         void this.#parts
-          .step({ namespace, partition: request.key, deadlineMs, isForwarded: true }, body.step)
+          .step(
+            {
+              namespace,
+              partition: request.key,
+              deadlineMs: stepDeadlineMs({ deadlineMs }, clock.monotonicMs()),
+              isForwarded: true,
+            },
+            body.step,
+          )
           .then((result): SerialReplyBody => ({ kind: 'stepped', result }), expected)
           .then(done);
         return;

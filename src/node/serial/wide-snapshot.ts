@@ -6,8 +6,11 @@ import {
   type KeyState,
   type PartitionSnapshot,
 } from '../../core/snapshot.js';
+import { formatVersion } from '../../core/version/version.js';
 import { assert } from '../../stdx/assert.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
+import { byteText } from '../../stdx/byte-text.js';
+import type { CallCopies } from './call-copies.js';
 import type { RunStep } from './resolver.js';
 import type { ProposerParts } from './round.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
@@ -22,12 +25,33 @@ import {
 interface WideSnapshotParts extends Pick<ProposerParts, 'context'> {
   readonly step: RunStep;
   readonly transactions: WideTransactions;
+  readonly copies: CallCopies<PartitionSnapshot>;
   /** Reads keys of one partition. @throws KvError */
   readonly read: (keys: readonly Uint8Array[], keysOnly: boolean) => Promise<PartitionSnapshot>;
 }
 
-/** Reads any keys at one instant, and reserves them on request. TRANSACTIONS.md has the argument. */
-export class WideSnapshot {
+/**
+ * Reads any keys at one instant, and reserves them on request. TRANSACTIONS.md has the argument.
+ * @throws KvError
+ */
+export function readWide(
+  parts: WideSnapshotParts,
+  task: WideTask,
+  request: SnapshotRequest,
+): Promise<PartitionSnapshot> {
+  const { turn, keys, keysOnly } = request;
+  if (turn === undefined) return new WideSnapshot(parts, task, request).run();
+  const { age, holdMs } = turn;
+  const name = [task.namespace, formatVersion(age), keysOnly, ...keys.map((key) => byteText(key))];
+  return parts.copies.run(name.join(), task.deadlineMs, (earlier) => {
+    if (earlier !== undefined && holdMs === 0) return Promise.resolve(earlier);
+    // After a copy, the keys are reserved already. This may be the next attempt, so it reads again.
+    const asked = earlier === undefined ? request : { ...request, turn: { age, holdMs: 0 } };
+    return new WideSnapshot(parts, task, asked).run();
+  });
+}
+
+class WideSnapshot {
   readonly #parts: WideSnapshotParts;
   readonly #task: WideTask;
   readonly #request: SnapshotRequest;
@@ -55,7 +79,10 @@ export class WideSnapshot {
     const shares = this.#shares;
     const age = turn?.age ?? context.hlc.issue('order');
     await this.#each(async (share) => {
-      const reading = turn === undefined ? read(share.reads, keysOnly) : this.#reserve(share, turn);
+      const reading =
+        turn !== undefined && turn.holdMs > 0
+          ? this.#reserve(share, turn)
+          : read(share.reads, keysOnly);
       this.#note(share, await reading);
     });
     if (shares.length > 1 && !(await this.isUnchanged())) {

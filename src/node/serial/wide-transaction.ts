@@ -10,11 +10,12 @@ import {
 } from '../../core/serial/steps.js';
 import type { PartitionSnapshot } from '../../core/snapshot.js';
 import type { Condition, TransactionWrite } from '../../core/transaction.js';
-import type { Version } from '../../core/version/version.js';
+import { formatVersion, type Version } from '../../core/version/version.js';
 import { assert } from '../../stdx/assert.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { byteText } from '../../stdx/byte-text.js';
 import type { TraceRecorder } from '../routing/trace-recorder.js';
+import { CallCopies } from './call-copies.js';
 import { isAddition, type Effect, type Write } from './commands.js';
 import { repeatOf } from './draft.js';
 import { isUserId, resultOf } from './receipts.js';
@@ -56,6 +57,8 @@ interface Job extends WideTask {
 interface WideEnd {
   readonly effect: Effect;
   readonly acks: readonly string[];
+  /** No other copy of the call can end in another way. */
+  readonly isFinal: boolean;
 }
 
 type ResultOf<K extends StepResult['kind']> = Extract<StepResult, { readonly kind: K }>;
@@ -99,6 +102,7 @@ export class WideTransactions {
   #uses = [new Map<string, number>(), new Map<string, number>()] as const;
   #usesSinceMs = 0;
   #releasing = 0;
+  readonly #copies = new CallCopies<WideEnd>();
 
   constructor(parts: ProposerParts, step: RunStep, resolver: Resolver) {
     this.#parts = parts;
@@ -107,7 +111,15 @@ export class WideTransactions {
   }
 
   /** @param anchorKey a key of the partition that keeps the receipt @throws KvError */
-  async transact(task: WideTask, write: Write, anchorKey: Uint8Array): Promise<WideEnd> {
+  transact(task: WideTask, write: Write, anchorKey: Uint8Array): Promise<WideEnd> {
+    const { id, call, hash } = write;
+    const name = [task.namespace, formatVersion(call), hash.hi, hash.lo, byteText(id)].join(' ');
+    return this.#copies.run(name, task.deadlineMs, (earlier) =>
+      earlier?.isFinal === true ? Promise.resolve(earlier) : this.#transact(task, write, anchorKey),
+    );
+  }
+
+  async #transact(task: WideTask, write: Write, anchorKey: Uint8Array): Promise<WideEnd> {
     const { conditions, writes, id, call, turn } = write;
     const shares = new Shares();
     shares.of(anchorKey);
@@ -123,7 +135,8 @@ export class WideTransactions {
       write: writes.length > 0 || isUserId(id) ? write : undefined,
       ...task,
     });
-    if (end.kind === 'repeated') return { effect: repeatOf(write, end.receipt), acks: end.acks };
+    if (end.kind === 'repeated')
+      return { effect: repeatOf(write, end.receipt), acks: end.acks, isFinal: true };
     const { result } = resultOf(end.receipt, call);
     const { version } = end.receipt;
     const untilMs = (run.fromMs ?? this.#parts.context.expiry.latestMs()) + SERIAL_LIMITS.userIdMs;
@@ -132,7 +145,7 @@ export class WideTransactions {
     const effect: Effect = isRefused
       ? { kind: 'refused', error: result }
       : { kind: 'written', version, sums: result, untilMs, isRepeat: false };
-    return { effect, acks: end.acks };
+    return { effect, acks: end.acks, isFinal: !isRefused || write.isRetry || writes.length === 0 };
   }
 
   /** Makes attempts until one is not aborted. @throws KvError */
@@ -312,7 +325,10 @@ export class WideTransactions {
 }
 
 /** Keeps a little of a call's time, to make a failure certain and to report its cause. */
-export function stepDeadlineMs({ deadlineMs }: WideTask, nowMs: number): number {
+export function stepDeadlineMs(
+  { deadlineMs }: Pick<WideTask, 'deadlineMs'>,
+  nowMs: number,
+): number {
   return deadlineMs - Math.min(SERIAL_LIMITS.abortMs, (deadlineMs - nowMs) / 4);
 }
 

@@ -1,11 +1,12 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
-import type { ClientResult } from '../../../src/core/operations.js';
+import type { ClientRequest, ClientResult } from '../../../src/core/operations.js';
 import type { Step, StepResult } from '../../../src/core/serial/steps.js';
 import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
+import { formatVersion } from '../../../src/core/version/version.js';
 import { Resolver } from '../../../src/node/serial/resolver.js';
 import { NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
-import { utf8Encode } from '../../../src/stdx/bytes.js';
+import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 import { Deferred } from '../../../src/stdx/deferred.js';
 import { A, B, D, SerialCluster, X } from '../../support/serial/serial-cluster.js';
 import {
@@ -387,4 +388,63 @@ describe('a waiting command', () => {
     await stage.wait(1_000);
     expect(await stage.call(transact(TRANSFER))).toMatchObject({ sums: [-1n, 1n] });
   });
+});
+
+describe('the copies of a call that waits', () => {
+  /** Sends a request to every node while `b` is reserved, and counts the attempts that lock a key. */
+  async function attemptsOf(stage: Stage, first: ClientRequest, copy: ClientRequest) {
+    await stage.call(snapshot(['b'], { turn: { age: versionAt(stage, 0), holdMs: 150 } }));
+    const attempts = new Set<string>();
+    stage.hooks.intercept = (step) => {
+      if (step.kind === 'intend') attempts.add(formatVersion(step.attempt));
+      return undefined;
+    };
+    const owner = stage.cluster.replicas('n1', utf8Decode(first.key))[0];
+    const sent = [stage.send(first, owner)];
+    for (const node of ['n1', 'n2', 'n3']) {
+      await stage.wait(20);
+      sent.push(stage.send(copy, node));
+    }
+    const results = await stage.cluster.run(Promise.all(sent));
+    expect(results.filter((one) => one instanceof KvError)).toEqual([]);
+    return attempts.size;
+  }
+
+  it('share one attempt', async () => {
+    const stage = await wideCluster();
+    await stage.wait(10);
+    const version = versionAt(stage, 2);
+    const copy = transact(TRANSFER, [], { version, isRetry: true });
+    expect(await attemptsOf(stage, transact(TRANSFER, [], { version }), copy)).toBe(1);
+    expect(await stage.read('a', 'b')).toEqual(['-1', '1']);
+  });
+
+  it('share one reservation', async () => {
+    const stage = await wideCluster();
+    const request = snapshot(['b'], { turn: { age: versionAt(stage, 2), holdMs: 100 } });
+    expect(await attemptsOf(stage, request, request)).toBe(1);
+  });
+});
+
+it('a function that only reads locks nothing while its keys are quiet', async () => {
+  const stage = await wideCluster();
+  await stage.call(transact([put('a', '1'), put('b', '2')]));
+  await stage.wait(100);
+  const steps: Step['kind'][] = [];
+  stage.hooks.intercept = (step) => void steps.push(step.kind);
+  const { client: kv } = stage.cluster.client('c');
+  const reading = kv.transaction(
+    async (t) => [(await t.get('a')).text(), (await t.get('b')).text()],
+    { namespace: NAMESPACE },
+  );
+  expect(await stage.cluster.run(reading)).toEqual(['1', '2']);
+  expect(steps).toEqual([]);
+});
+
+it('a transaction says that it was contended, whichever node coordinates it', async () => {
+  const stage = await wideCluster();
+  await stage.call(snapshot(['b'], { turn: { age: versionAt(stage), holdMs: 1_000 } }));
+  await stage.wait(5);
+  for (const node of ['n1', 'n2', 'n3'])
+    expect(await stage.call(transact(TRANSFER), node, 250)).toMatchObject({ code: 'KV_CONTENDED' });
 });

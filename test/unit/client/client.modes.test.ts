@@ -54,7 +54,9 @@ it.each(['returns', 'throws'])(
       if (sent.request.kind === 'get') return read(sent);
       if (sent.request.kind !== 'snapshot') return conflict;
       const absent = { found: false, value: undefined, version: undefined, expiresAtMs: undefined };
-      const snapshot = { nowMs: 0, defaultTtlMs: undefined, entries: [absent, absent] };
+      const version = { ms: 1, logical: 0, writerHi: 1, writerLo: 1 };
+      const written = { ...absent, found: true, value: Uint8Array.of(1), version };
+      const snapshot = { nowMs: 0, defaultTtlMs: undefined, entries: [written, absent] };
       return { kind: 'read', snapshot, coordinator: 'n1', tookMs: 0, trace: undefined, ...absent };
     });
     const result = nodes.client.transaction('t', async (t) => {

@@ -228,7 +228,8 @@ export interface SnapshotQuery {
   readonly keysOnly: boolean;
   /**
    * Waits for a turn on the keys. Other writers then wait for up to `hold_ms`, at most 1 s. It is a
-   * version that is unique to the caller; in a conflict, the lower one wins.
+   * version that is unique to the caller; in a conflict, the lower one wins. With `hold_ms` 0, it
+   * reserves nothing, and requests with the same turn and keys may share one result.
    */
   readonly turn?: Uint8Array | undefined;
   readonly holdMs?: number | undefined;
