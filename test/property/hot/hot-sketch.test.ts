@@ -36,7 +36,8 @@ describe('the sketch of hot keys', () => {
         (name) => ({ kind: 'delete', key: utf8Encode(name) }) as const,
       );
       const transaction = { conditions: [], writes, id: undefined, version: undefined };
-      sketch.count({ ...payer, request: { ...payer.request, ...transaction, kind: 'transact' } });
+      const about = { namespace: 'feed', key: payer.request.key, level: '', trace: false };
+      sketch.count({ ...payer, request: { kind: 'transact', ...about, ...transaction } });
     }
     sketch.advance(1_000);
     expect(seen).toEqual(['{shop}:balance 5', 'shop 5', '500 operations']);
