@@ -98,7 +98,10 @@ const total = (content: Content): number =>
 
 describe('a backup during transfers', () => {
   it('has the total in every restore: by key, by node, at a moment, and without any one part', async () => {
-    const { cluster, backups, send, wait } = await bank({ collects: false });
+    const { cluster, backups, hooks, send, wait } = await bank({ collects: false });
+    // Some transfer is then always applied in only one partition.
+    hooks.intercept = ({ kind }, _, run) =>
+      kind === 'resolve' ? pause(cluster.at('n1').process, 30).then(run) : undefined;
     const load = { isOver: false, done: 0 };
     const workers = NODES.map(async (node, at) => {
       for (let turn = at; !load.isOver; turn++) {
