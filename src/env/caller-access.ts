@@ -46,6 +46,8 @@ export interface CallerAccess {
   idOf(namespace: string): number;
   /** Returns the mode of a namespace as far as it is known here, without waiting. */
   modeOf(namespace: string): NamespaceMode | undefined;
+  /** False while the cluster's upgrade is known to be unfinished, so that a transaction needs one partition. */
+  hasWideTransactions(): boolean;
   /**
    * Looks a namespace up, and with `create` creates a missing one in serial mode.
    * @throws KvError if it must be created and this caller cannot do that

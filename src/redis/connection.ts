@@ -124,8 +124,6 @@ export class Connection {
   /** A barrier that waits for the earlier replies. */
   #held: ParsedCommand | undefined;
   #isInBarrier = false;
-  /** The caller's identity when the running commands started. */
-  #identity: string | undefined;
   #writingBytes = 0;
   #isReading = true;
   #hasInputEnded = false;
@@ -259,9 +257,11 @@ export class Connection {
         client.isClosing = this.#hasInputEnded;
         break;
       }
+      if (this.#parser.hasInput()) client.parts.session.setGathering(true);
       if (parsed.kind === 'command') this.#start(parsed);
       else this.#stopAt(parsed);
     }
+    client.parts.session.setGathering(false);
     // Input is discarded while closing, so that a client which is still writing gets to its reads.
     const isReading = client.isClosing || !(this.#parser.hasInput() || this.#held !== undefined);
     if (isReading === this.#isReading) return;
@@ -299,8 +299,7 @@ export class Connection {
     if (named === undefined && this.#closesOnHttp(parsed)) return;
     if (!client.isLoggedIn && this.#closesOnRefusal()) return;
     const command = parsed.oversized ? OVERSIZED[parsed.oversized] : resolve(named, parsed.args);
-    const isBarrier =
-      !client.isLoggedIn || (!isErrorReply(command) && this.#isBarrier(command, parsed));
+    const isBarrier = !client.isLoggedIn || (!isErrorReply(command) && this.#isBarrier(command));
     if (isBarrier && this.#slots.size > 0) {
       this.#held = parsed;
       return;
@@ -324,13 +323,9 @@ export class Connection {
     );
   }
 
-  #isBarrier(command: Command, { args }: ParsedCommand): boolean {
-    const client = this.#client;
-    if (this.#context.listener.settings.isStrict) return true;
+  #isBarrier(command: Command): boolean {
     if ('run' in command) return command.isBarrier === true;
-    // A partition's commands keep their order only within one identity.
-    const hasChanged = this.#slots.size > 0 && client.access.identity !== this.#identity;
-    return hasChanged || client.parts.session.isBarrier(command, args);
+    return this.#client.parts.session.isBarrier(command);
   }
 
   #run(command: Command | ErrorReply, { args }: ParsedCommand, slot: Slot): void {
@@ -350,7 +345,6 @@ export class Connection {
     try {
       if (!('run' in command)) {
         const { access, database } = client;
-        this.#identity = access.identity;
         const namespace = listener.namespaces[database]!;
         session.run({ spec: command, args, access, namespace, staleness }, done);
       } else if (session.queued === undefined || command.inMulti === 'runs') {

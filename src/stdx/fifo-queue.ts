@@ -30,6 +30,11 @@ export class FifoQueue<T> {
     return item;
   }
 
+  /** Visits the items from the oldest. The queue must not change meanwhile. */
+  *[Symbol.iterator](): Iterator<T> {
+    for (let at = this.#head; at < this.#items.length; at++) yield this.#items[at]!;
+  }
+
   clear(): void {
     this.#items = [];
     this.#head = 0;

@@ -23,11 +23,11 @@ HSET|HMSET key field value [field,value] [field,value]; HSETNX key field value; 
 HMGET key field field; HGETALL|HKEYS|HVALS|HLEN key; HDEL key field [field]
 HEXISTS|HSTRLEN key field; HINCRBY key field small; HINCRBYFLOAT key field float
 HSCAN key 0 [MATCH,pattern] [COUNT,small] [NOVALUES]
-EVAL|EVAL_RO script 2 key key value; PING [value]; ECHO value`;
+EVAL|EVAL_RO script 2 key key value; PING [value]; ECHO value
+MGET any any any; MSET any value any value; DEL|UNLINK any any; EXISTS|TOUCH any any any`;
 
-/** Commands that a transaction refuses, or splits. */
+/** Commands that a transaction refuses. */
 const OUTSIDE_SHAPES = `
-MGET any any any; MSET any value any value; DEL|UNLINK any any; EXISTS|TOUCH any any any
 KEYS pattern; DBSIZE; WATCH key [key]; WATCH key; UNWATCH; EXEC|DISCARD; NOSUCH counter small
 EVALSHA|EVALSHA_RO sha 0; SCRIPT LOAD script; SCRIPT EXISTS sha; CLIENT GETNAME|SETNAME,small`;
 
@@ -46,7 +46,7 @@ const SCRIPTS = [
 /** The start of a stored hash, which a string must be able to start with too. */
 const HASH_MARK = '\xffkvredish';
 const WORDS: Readonly<Record<string, readonly string[]>> = {
-  key: ['{t}a', '{t}b', '{t}c', '{t}\xff\r\n'],
+  key: ['{t}a', '{t}b', 'c', '{u}\xff\r\n'],
   counter: ['{t}n'],
   any: ['{t}a', '{t}b', 'x', 'y', '{u}z'],
   field: ['f', 'g', '', 'h\0'],

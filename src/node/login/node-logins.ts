@@ -1,7 +1,13 @@
 import { asKvError, KvError } from '../../core/errors.js';
+import { isAvailable } from '../../core/features.js';
 import { LIMITS } from '../../core/limits.js';
 import type { NamespaceMode } from '../../core/metadata/cluster-metadata.js';
-import { isWrite, type ClientRequest, type ClientResult } from '../../core/operations.js';
+import {
+  isWrite,
+  transactionMs,
+  type ClientRequest,
+  type ClientResult,
+} from '../../core/operations.js';
 import { RetryBudget } from '../../core/retry/retry-budget.js';
 import type { ScanRequest, ScanResult } from '../../core/scan/scan-messages.js';
 import { authorize, authorizeNeed, type Need } from '../../core/security/authorize.js';
@@ -62,7 +68,8 @@ export class NodeLogins {
       patience: 'patient',
       hasOneRoute: true,
       modeOf: (name) => namespaces.modeOf(name),
-      execute: (request, ms, done) => node.execute(request, Math.min(ms, LIMITS.requestMs), done),
+      execute: (request, ms, done) =>
+        node.execute(request, Math.min(ms, LIMITS.requestMs + transactionMs(request)), done),
       isClosed: () => node.readiness.refusesClients() !== undefined,
       budget: new RetryBudget(),
       issue: () => versions.issue(clock.wallMs()),
@@ -164,6 +171,11 @@ class NodeAccess implements CallerAccess {
 
   modeOf(namespace: string): NamespaceMode | undefined {
     return this.#shared.namespaces.modeOf(namespace);
+  }
+
+  hasWideTransactions(): boolean {
+    const settings = this.#shared.node.metadata.current()?.metadata.settings;
+    return settings === undefined || isAvailable(settings, 'transactions');
   }
 
   async openNamespace(

@@ -1,6 +1,5 @@
 import { KvError, type ErrorCode } from '../../core/errors.js';
-import type { ClientRequest, ClientResult } from '../../core/operations.js';
-import { partitionOf } from '../../core/ring/token.js';
+import type { ClientRequest, ClientResult, SnapshotRequest } from '../../core/operations.js';
 import { unchangedSince, type KeyState, type PartitionSnapshot } from '../../core/snapshot.js';
 import type { Condition } from '../../core/transaction.js';
 import { originOf } from '../../core/version/origin.js';
@@ -11,8 +10,9 @@ import { byteText } from '../../stdx/byte-text.js';
 import { utf8Encode } from '../../stdx/bytes.js';
 import { additionOf } from './counter-batch.js';
 import { DATA_LIMITS } from './data-limits.js';
-import { fail, finish, isOpen, onlySets, writes, type Job, type JobResult } from './job.js';
+import { finish, isOpen, onlySets, writes, type Job, type JobResult } from './job.js';
 import { KeyDraft, NEVER, type Change, type KeyDraftBasis, type Entry } from './key-draft.js';
+import { readInParts } from './large-read.js';
 import {
   execute,
   readRequest,
@@ -27,7 +27,9 @@ import { changeBytes, replyBytes, runCommand, runSteps } from './run-steps.js';
 /** How a batch ended. The jobs that it did not finish had no effect, and may run again. */
 export type BatchEnd =
   /** `read` wrote nothing. `committed` had conditions, and `written` had none that compete. */
-  | { readonly kind: 'read' | 'written' | 'committed' | 'conflict' }
+  | { readonly kind: 'read' | 'written' | 'committed' }
+  /** Another writer has changed a key, which is named if it is known. */
+  | { readonly kind: 'conflict'; readonly key?: Uint8Array | undefined }
   /** The outcome of the commit is unknown, or only some keys were written. */
   | { readonly kind: 'failed' }
   /** The jobs write, and the namespace does not exist. */
@@ -43,6 +45,8 @@ export interface BatchOptions {
   readonly deadlineMs: number;
   /** The previous batch had a conflict. */
   readonly isContended: boolean;
+  /** Makes other writers of the batch's keys wait from its read to its commit. */
+  readonly turn: SnapshotRequest['turn'];
 }
 
 /** A job that has run, and whose result holds only if the batch commits. */
@@ -68,7 +72,7 @@ const ADDITION_REFUSALS = new Set<ErrorCode>([
 ]);
 
 /**
- * One attempt to run jobs of a partition: read their keys, run them in order, and commit on the
+ * One attempt to run jobs: read their keys, run them in order, and commit on the
  * condition that the keys are unchanged. BATCHES.md has the safety argument.
  */
 export class Batch {
@@ -77,6 +81,8 @@ export class Batch {
   readonly #namespace: string;
   /** What was read, by `byteText`. */
   readonly #states = new Map<string, KeyState>();
+  /** The conditions on all that was read, if the batch holds a turn. Only those end it everywhere. */
+  #reserved: Condition[] | undefined;
   /** What was read, with the changes so far. */
   readonly #entries = new Map<string, Entry | undefined>();
   readonly #changes = new Map<string, Change>();
@@ -85,7 +91,7 @@ export class Batch {
   #bytes = 0;
   #purgedUntilMs = 0;
 
-  /** The jobs have at most 128 keys. In `lww` mode, several jobs must all have the same one. */
+  /** In `lww` mode, several jobs must all have the same key. */
   constructor(jobs: readonly Job[], options: BatchOptions) {
     this.#jobs = jobs;
     this.#options = options;
@@ -98,9 +104,12 @@ export class Batch {
       if (end !== undefined) return end;
     }
     const basis = await this.#read();
-    if (basis instanceof KvError) return { kind: 'refused', error: basis, jobs: this.#jobs };
+    if (basis instanceof KvError)
+      return basis.code === 'KV_CONDITION_FAILED'
+        ? { kind: 'conflict' }
+        : { kind: 'refused', error: basis, jobs: this.#jobs };
     await this.#runJobs(basis);
-    if (this.#changes.size === 0) return { kind: 'read' };
+    if (this.#changes.size === 0) return await this.#endTurn();
     if (this.#options.mode === undefined) return { kind: 'needs-namespace' };
     return await (this.#options.mode === 'lww' ? this.#writeEach() : this.#commit());
   }
@@ -155,13 +164,17 @@ export class Batch {
     return await this.#commit();
   }
 
-  /** Reads the keys of all jobs but those that only set. */
+  /** Reads the keys of all jobs but those that only set. A turn must cover those too. */
   async #read(): Promise<KeyDraftBasis | KvError> {
+    const hasTurn = this.#options.turn !== undefined;
     const byName = new Map<string, Uint8Array>();
     for (const job of this.#jobs)
-      if (!onlySets(job)) for (const key of job.keys) byName.set(byteText(key), key);
-    const snapshot = await this.#snapshotOf([...byName.values()]);
+      if (hasTurn || !onlySets(job)) for (const key of job.keys) byName.set(byteText(key), key);
+    const keys = [...byName.values()];
+    const snapshot = await this.#snapshotOf(keys);
     if (snapshot instanceof KvError) return snapshot;
+    if (hasTurn && keys.length > 0)
+      this.#reserved = keys.map((key, at) => unchangedSince(key, snapshot.entries[at]!));
     this.#purgedUntilMs = snapshot.purgedUntilMs ?? 0;
     for (const [at, name] of [...byName.keys()].entries()) {
       const state = snapshot.entries[at]!;
@@ -181,7 +194,7 @@ export class Batch {
       steps.every(({ spec, effect }) => effect === 'set' || NEEDS_NO_VALUE.has(spec.name)),
     );
     if (mode === 'serial' && (keys.length > 1 || !this.#jobs.every(isPlainRead)))
-      return snapshotIn(await this.#execute(snapshotRequest(this.#namespace, keys, keysOnly)));
+      return await this.#readAtOnce(keys, keysOnly);
     const kind = keysOnly ? 'exists' : 'get';
     const entries: KeyState[] = [];
     const reads = keys.map((key) => this.#execute(readRequest(kind, this.#namespace, key)));
@@ -193,10 +206,27 @@ export class Batch {
     return { entries, ...local };
   }
 
+  /** Several jobs that read too much are halved by their queue. A single one that only reads cannot be. */
+  async #readAtOnce(
+    keys: readonly Uint8Array[],
+    keysOnly: boolean,
+  ): Promise<PartitionSnapshot | KvError> {
+    const { turn } = this.#options;
+    const read = async (
+      some: readonly Uint8Array[],
+      onlyKeys: boolean,
+    ): Promise<PartitionSnapshot | KvError> =>
+      snapshotIn(
+        await this.#execute({ turn, ...snapshotRequest(this.#namespace, some, onlyKeys) }),
+      );
+    const whole = await read(keys, keysOnly);
+    const isTooLarge = whole instanceof KvError && whole.code === 'KV_VALUE_TOO_LARGE';
+    const isLoneRead = this.#jobs.length === 1 && !writes(this.#jobs[0]!.steps);
+    return isTooLarge && isLoneRead ? await readInParts(keys, read) : whole;
+  }
+
   #basisAt({ nowMs, defaultTtlMs }: Omit<PartitionSnapshot, 'entries'>): KeyDraftBasis {
-    const key = this.#jobs[0]!.keys[0];
-    const partition = key && partitionOf(key);
-    return { partition, nowMs, defaultTtlMs, entries: this.#entries };
+    return { nowMs, defaultTtlMs, entries: this.#entries };
   }
 
   /** Runs jobs in order until the batch is full, or a script needs more keys. The others stay in the queue. */
@@ -210,7 +240,7 @@ export class Batch {
       const running = this.#hasChanged(job) ? 'changed' : runSteps(job, draft, clock);
       const result = running instanceof Promise ? await running : running;
       if (result === 'missing-keys') break;
-      if (result instanceof KvError) fail(job, result);
+      if (result instanceof KvError) finish(job, result);
       // A job that timed out while it ran was reported as not applied.
       if (result instanceof KvError || !isOpen(job)) continue;
       // A read in lww mode can miss a value, so a delete does not depend on it.
@@ -255,15 +285,30 @@ export class Batch {
   }
 
   async #commit(): Promise<BatchEnd> {
-    const conditions = this.#conditions();
+    const conditions = this.#reserved ?? this.#conditions();
     const changes = [...this.#changes.values()];
     const result = await this.#execute(
       conditions.length === 0 && changes.length === 1
         ? writeRequest(this.#namespace, changes[0]!)
-        : transactRequest(this.#namespace, { conditions, writes: changes.map(transactionWriteOf) }),
+        : transactRequest(
+            this.#namespace,
+            { conditions, writes: changes.map(transactionWriteOf) },
+            this.#options.turn?.age,
+          ),
     );
     if (result instanceof KvError) return this.#failCommit(result);
     return this.#succeed(conditions.length === 0 ? WRITTEN : { kind: 'committed' });
+  }
+
+  /** Ends a batch that writes nothing. If its turn cannot be given back, that runs out by itself. */
+  async #endTurn(): Promise<BatchEnd> {
+    const { turn } = this.#options;
+    const conditions = this.#reserved;
+    if (turn !== undefined && conditions !== undefined) {
+      const request = transactRequest(this.#namespace, { conditions, writes: [] }, turn.age);
+      await execute(this.#jobs[0]!.access, request, turn.holdMs);
+    }
+    return { kind: 'read' };
   }
 
   /** Requires that every key that a provisional result may depend on is as it was read. */
@@ -287,7 +332,8 @@ export class Batch {
     const error = errors.find(({ outcome }) => outcome !== 'not_applied') ?? errors[0];
     if (error === undefined) return this.#succeed(WRITTEN);
     if (errors.length === results.length) return this.#failCommit(error);
-    finish(this.#provisional[0]!.job, { error, isPartial: true });
+    const message = `only some of the keys were written: ${error.message}`;
+    finish(this.#provisional[0]!.job, new KvError(error.code, message, { outcome: 'unknown' }));
     return { kind: 'failed' };
   }
 
@@ -302,7 +348,8 @@ export class Batch {
       .filter((job) => job.state === 'committing');
     if (error.outcome === 'not_applied') {
       for (const job of writers) job.state = 'waiting';
-      if (error.code === 'KV_CONDITION_FAILED') return { kind: 'conflict' };
+      if (error.code === 'KV_CONDITION_FAILED')
+        return { kind: 'conflict', key: error.condition?.key };
       return { kind: 'refused', error, jobs: writers };
     }
     // A job without writes cannot run again either: it could see a later write of its connection.
@@ -311,7 +358,7 @@ export class Batch {
       `the reply depends on another write, whose outcome is unknown: ${error.message}`,
     );
     for (const { job } of this.#provisional)
-      fail(job, job.state === 'committing' ? error : unanswered);
+      finish(job, job.state === 'committing' ? error : unanswered);
     return { kind: 'failed' };
   }
 

@@ -1,9 +1,11 @@
+import { TRANSACTION_KEYS_MAX } from '../../core/transaction.js';
+
 const MIB = 1024 * 1024;
 
 /** Limits of the commands on keys. Sizes are in bytes, times in milliseconds. */
 export const DATA_LIMITS = {
-  /** What one transaction of the engine can hold, even before an upgrade is finished. */
-  keys: 128,
+  /** What one transaction of the engine can hold. */
+  keys: TRANSACTION_KEYS_MAX,
   transactionBytes: 4 * MIB,
   hashBytes: MIB,
   /** The commands queued after MULTI. Each argument counts with the size of its object. */
@@ -12,11 +14,19 @@ export const DATA_LIMITS = {
   /** The reply of one command on several keys, or of one EXEC. */
   replyBytes: 64 * MIB,
   replyItemBytes: 32,
-  /** The keys of split commands that one connection has in flight. */
-  splitKeys: 1_024,
+  /** The jobs of one connection, above which its next command waits for them all. */
+  connectionJobs: 1_024,
   /** A command with more arguments, or a transaction with more commands, is processed in turns. */
   atOnce: 1_024,
   batchJobs: 1_024,
+  /** The keys of a batch of several jobs. One partition takes so many even before an upgrade is finished. */
+  batchKeys: 128,
+  /** A batch across partitions with more keys waits for the window, and leaves busy keys to the next. */
+  fewKeys: 16,
+  /** The queues that a listener has for runs that write. */
+  runs: 4,
+  /** What the timeout grows by for each key of a larger job across partitions. */
+  keyMs: 4,
   /** A batch takes no further job after this much work or time. */
   batchWorkBytes: 32 * MIB,
   batchMs: 50,

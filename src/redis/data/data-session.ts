@@ -38,9 +38,7 @@ type Done = (reply: Reply) => void;
 interface Transaction {
   commands: (DataCall | LocalCommand)[];
   bytes: number;
-  /** At least the number of their keys. */
-  keyCount: number;
-  /** It has a command that no partition's queue can keep in order. */
+  /** It has a command without keys, which no queue can keep in order. */
   isBarrier: boolean;
   isAborted: boolean;
 }
@@ -73,27 +71,27 @@ export class DataSession {
     return this.#runner.lane;
   }
 
+  /** Says whether more commands follow at once. Those that were run meanwhile start together. */
+  setGathering(isGathering: boolean): void {
+    this.#runner.order.setGathering(isGathering);
+  }
+
   /** The number of commands queued since MULTI, or undefined outside a transaction. */
   get queued(): number | undefined {
     return this.#transaction?.commands.length;
   }
 
   /** Whether the command must start after all earlier replies, and end before any later command. */
-  isBarrier(spec: CommandSpec, args: Args): boolean {
+  isBarrier({ name }: CommandSpec): boolean {
     const transaction = this.#transaction;
-    if (transaction === undefined)
-      return (
-        spec.name === 'watch' ||
-        isUnplaced(spec, args) ||
-        !this.#runner.hasRoomFor(keyCountOf(spec, args))
-      );
-    if (spec.name !== 'exec') return false;
+    if (transaction === undefined) return name === 'watch' || this.#runner.isFull;
+    if (name !== 'exec') return false;
     const isLong = transaction.commands.length > DATA_LIMITS.atOnce;
-    return transaction.isBarrier || isLong || !this.#runner.hasRoomFor(transaction.keyCount);
+    return transaction.isBarrier || isLong || this.#runner.isFull;
   }
 
   /**
-   * Runs a command, or queues it inside MULTI. Commands on one partition take effect in the order
+   * Runs a command, or queues it inside MULTI. Commands take effect in the order
    * of these calls. `done` is called exactly once, possibly before this returns.
    */
   run(call: DataCall, done: Done): void {
@@ -161,7 +159,6 @@ export class DataSession {
       this.#transaction = {
         commands: [],
         bytes: 0,
-        keyCount: 0,
         isBarrier: false,
         isAborted: false,
       };
@@ -216,8 +213,7 @@ export class DataSession {
       return this.#refuse(failureReply(new KvError('KV_VALUE_TOO_LARGE', message)));
     }
     transaction.commands.push(command);
-    transaction.isBarrier ||= isLocal || isUnplaced(command.spec, command.args);
-    if (!isLocal) transaction.keyCount += keyCountOf(command.spec, command.args);
+    transaction.isBarrier ||= isLocal;
     return QUEUED;
   }
 
@@ -242,8 +238,7 @@ export class DataSession {
       return;
     }
     const end = (result: Reply[] | ErrorReply | 'changed'): void => {
-      if (!Array.isArray(result))
-        done(watched.length === 0 && steps.length > 1 ? pipelineReplyOf(result) : replyOf(result));
+      if (!Array.isArray(result)) done(replyOf(result));
       else if (steps.length === commands.length) done(result);
       else void withLocalReplies(commands, result, new Turn(this.#options.clock)).then(done);
     };
@@ -264,14 +259,6 @@ export class DataSession {
       script: prepareScript?.(args, this) ?? NO_SCRIPTS,
     };
   }
-}
-
-/** Some clients wrap every pipeline in MULTI, although their user wanted no transaction. */
-function pipelineReplyOf(result: ErrorReply | 'changed'): Reply {
-  if (result === 'changed' || !result.text.startsWith('CROSSSLOT')) return replyOf(result);
-  return errorReply(
-    `${result.text}, or send the pipeline without MULTI (in redis-py, transaction=False)`,
-  );
 }
 
 function replyOf(result: ErrorReply | 'changed'): Reply {
@@ -312,17 +299,6 @@ async function localReply(command: LocalCommand): Promise<Reply> {
   } catch (error) {
     return failureReply(asKvError(error));
   }
-}
-
-function keyCountOf({ keys: [, last, step] }: CommandSpec, args: Args): number {
-  return last < 0 ? (args.length - 1) / step : 1;
-}
-
-/** Whether it is a script whose partition is unknown until it runs. */
-function isUnplaced({ group }: CommandSpec, args: Args): boolean {
-  if (group !== 'scripting' || args.length < 3) return false;
-  const keys = scriptKeysOf(args);
-  return !isErrorReply(keys) && keys.length === 0;
 }
 
 function scriptKeysOf(args: Args): readonly Uint8Array[] | ErrorReply {

@@ -11,8 +11,6 @@ import { DATA_LIMITS } from './data-limits.js';
 import type { Lane } from './lane.js';
 import type { ScriptStep } from './script-step.js';
 
-const DISTINCT_MAX = 4_096;
-
 /** Who runs a command, and in which namespace. */
 export interface Target {
   /** It must stay open until the reply. */
@@ -44,16 +42,10 @@ export interface WatchedKey extends Pick<KeyState, 'found' | 'version'> {
   readonly atMs: number;
 }
 
-/** A job that failed as a whole. `isPartial` if some of its keys were written in `lww` mode. */
-export interface Failure {
-  readonly error: KvError;
-  readonly isPartial: boolean;
-}
-
 /** The reply of each step, or a failure, or the news that a watched key has changed. */
-export type JobResult = Reply[] | Failure | 'changed';
+export type JobResult = Reply[] | KvError | 'changed';
 
-/** Steps on one partition that apply together, or not at all. */
+/** Steps that apply together, or not at all. */
 export interface Job extends Target {
   /** The jobs of one connection keep their order. */
   readonly connection: Lane;
@@ -62,9 +54,7 @@ export interface Job extends Target {
   keys: readonly Uint8Array[];
   /** Undefined unless the job comes from EXEC, which needs serial mode. */
   readonly watched: readonly WatchedKey[] | undefined;
-  /** Returns two smaller jobs that replace this one, if its keys need not be atomic. */
-  readonly halve: (() => readonly JobContent[]) | undefined;
-  /** Monotonic time. It moves on while the job waits behind others that succeed. */
+  /** Monotonic time, set when the job joins a queue. It moves on while the job waits behind others that succeed. */
   deadlineMs: number;
   /** `committing`: its writes may apply, whatever happens to the job. */
   state: 'waiting' | 'committing' | 'done';
@@ -116,20 +106,20 @@ export function ttlOf({ spec: { name }, args }: Step): number | undefined {
 }
 
 /** What a caller decides about a job. */
-export type JobContent = Pick<Job, 'steps' | 'keys' | 'watched' | 'halve' | 'done'>;
+export type JobContent = Pick<Job, 'steps' | 'keys' | 'watched' | 'done'>;
 
-/** Drops repeated keys. It stops at far more keys than a job can have. */
+/** Drops repeated keys. It stops at more keys than a job can have. */
 export function distinct(keys: readonly Uint8Array[]): readonly Uint8Array[] {
   if (keys.length < 2) return keys;
   const byName = new Map<string, Uint8Array>();
-  for (const key of keys) if (byName.set(byteText(key), key).size > DISTINCT_MAX) break;
+  for (const key of keys) if (byName.set(byteText(key), key).size > DATA_LIMITS.keys) break;
   return [...byName.values()];
 }
 
 export function jobOf(
   { access, namespace, staleness }: Target,
-  { steps, keys, watched, halve, done }: JobContent,
-  { connection, deadlineMs }: Pick<Job, 'connection' | 'deadlineMs'>,
+  { steps, keys, watched, done }: JobContent,
+  connection: Lane,
 ): Job {
   const state = 'waiting';
   return {
@@ -140,9 +130,8 @@ export function jobOf(
     steps,
     keys,
     watched,
-    halve,
     done,
-    deadlineMs,
+    deadlineMs: 0,
     state,
   };
 }
@@ -165,17 +154,13 @@ export function finish(job: Job, result: JobResult): void {
   job.done(result);
 }
 
-export function fail(job: Job, error: KvError): void {
-  finish(job, { error, isPartial: false });
-}
-
 export function isOpen(job: Job): boolean {
   return job.state !== 'done';
 }
 
-export function tooManyKeys(count: number): KvError {
+export function tooManyKeys(): KvError {
   return new KvError(
     'KV_USAGE',
-    `an atomic command, transaction or script can use at most ${DATA_LIMITS.keys} keys, and this one uses ${count > DISTINCT_MAX ? `over ${DISTINCT_MAX}` : count}; split it`,
+    `a command, transaction or script can use at most ${DATA_LIMITS.keys} keys; send fewer at a time, or send a pipeline without MULTI`,
   );
 }

@@ -35,10 +35,8 @@ export interface Change {
   readonly entry: Entry | undefined;
 }
 
-/** Some keys of one partition at one instant. It is plain data, so a worker thread can receive it. */
+/** Some keys at one instant. It is plain data, so a worker thread can receive it. */
 export interface KeyDraftBasis {
-  /** Undefined until a script without declared keys uses its first key. */
-  readonly partition: Uint8Array | undefined;
   /** The cluster's time. */
   readonly nowMs: number;
   readonly defaultTtlMs: number | undefined;

@@ -11,6 +11,8 @@ export type Release = (valueBytes?: number | 'unused') => void;
 export interface Claim {
   readonly requestBytes: number;
   readonly awaitsValue: boolean;
+  /** It works on many partitions at once, so a lane's own place is too small for it. */
+  readonly isHeavy: boolean;
   /** It continues earlier work, which later replies wait for, so it goes first. */
   readonly isResumed: boolean;
   /** Undefined once it has been called. */
@@ -54,6 +56,10 @@ export class Lane {
     this.#advance();
   }
 
+  get progressMs(): number {
+    return this.#progressMs;
+  }
+
   noteProgress(): void {
     this.#parts.progressMs = this.#progressMs = this.#parts.clock.monotonicMs();
   }
@@ -78,7 +84,7 @@ export class Lane {
     this.#isAdvancing = true;
     let next = this.#next();
     const hasOwn = this.#parts.pauses?.isStarved !== true;
-    for (; next !== undefined && this.#isOwnFree && hasOwn; next = this.#next()) {
+    for (; next?.isHeavy === false && this.#isOwnFree && hasOwn; next = this.#next()) {
       this.#isOwnFree = false;
       this.#startNext(this.#releaseOwn);
     }

@@ -1,6 +1,11 @@
 import { asKvError, KvError, type ErrorCode } from '../../core/errors.js';
 import type { NamespaceMode } from '../../core/metadata/cluster-metadata.js';
-import { resultValueBytes, type ClientRequest, type ClientResult } from '../../core/operations.js';
+import {
+  resultValueBytes,
+  type ClientRequest,
+  type ClientResult,
+  type SnapshotRequest,
+} from '../../core/operations.js';
 import type { Clock, Timer } from '../../env/clock.js';
 import type { Counter } from '../../env/metrics.js';
 import type { Random } from '../../env/random.js';
@@ -11,28 +16,21 @@ import { isErrorReply, OK } from '../reply.js';
 import { Batch, type BatchEnd } from './batch.js';
 import { stringReply, unconditionalEntryOf } from './commands/strings.js';
 import { DATA_LIMITS } from './data-limits.js';
-import { fail, finish, isOpen, jobOf, staleRefusal, tooManyKeys, type Job } from './job.js';
+import { finish, isOpen, onlySets, staleRefusal, tooManyKeys, writes, type Job } from './job.js';
 import type { Claim, Release } from './lane.js';
 import { readRequest, writeRequest, wrongMode } from './requests.js';
 
-/** What the queues of one listener share. */
+/** What a queue needs. The queues of one listener differ only in `timeoutMs` and `isWide`. */
 export interface QueueParts {
   readonly clock: Clock;
   readonly random: Random;
   readonly timeoutMs: number;
-  readonly isStrict: boolean;
+  /** Its batches have several partitions, and up to `batchKeys` keys. */
+  readonly isWide: boolean;
   readonly isDraining?: (() => boolean) | undefined;
   readonly pauses?: Pick<PauseWatch, 'isStarved'> | undefined;
   readonly batches: Counter;
   readonly conflicts: Counter;
-}
-
-/** How a queue reaches its owner. */
-export interface QueueOwner {
-  /** The queue is empty, and must take no further job. */
-  onIdle(): void;
-  /** Takes back a script without declared keys, which now has a partition. */
-  onPlaced(job: Job): void;
 }
 
 /** Refusals that no single command of a batch causes. */
@@ -43,6 +41,7 @@ const OUTAGES = new Set<ErrorCode>([
   'KV_OVERLOADED',
   'KV_READ_TIMEOUT',
   'KV_WRITE_TIMEOUT',
+  'KV_CONTENDED',
   'KV_CLOCK_SKEW',
   'KV_PLAN_REFUSED',
 ]);
@@ -54,21 +53,30 @@ const START_MARGIN = 0.1;
 const SLOW_BATCH = 0.25;
 /** After a write, a queue waits this share of the batch's time for the next commands of its clients. */
 const GATHER_SHARE = 0.25;
-/** One in this many commits of a busy queue is followed by a pause, in which another listener can win. */
-const COMMITS_PER_TURN = 8;
+/** Without turns, one in this many commits is followed by a pause, in which another listener can win. */
+const COMMITS_PER_PAUSE = 8;
+/** Each conflict makes the next turn longer by this, plus twice the time of the batch. */
+const TURN_MS = 100;
+const TURN_MAX_MS = 1_000;
+/** What each key of a batch across partitions counts in the window: as much as a small operation. */
+const KEY_BYTES = 8 * 1024;
+const BUSY_KEYS = 8;
 
-/** Runs the jobs of one identity on one partition in their order, one batch at a time. */
+/** Runs jobs of one identity and namespace in their order, one batch at a time. */
 export class PartitionQueue {
   readonly #parts: QueueParts;
-  readonly #owner: QueueOwner;
-  readonly #hasPartition: boolean;
+  /** Called once the queue is empty. It must then take no further job. */
+  readonly #onIdle: () => void;
   /** Oldest first, with those of the running batch. Bounded by the limits of the connections. */
   #jobs: Job[];
   #timer: Timer | undefined;
   /** Halved after a refusal, until the job that causes it runs alone. */
   #batchJobs: number = DATA_LIMITS.batchJobs;
-  /** Consecutive conflicts. */
+  /** The keys that have lately caused conflicts across partitions, by `byteText`. */
+  #busyKeys: readonly string[] = [];
+  /** Consecutive conflicts, and the turn that the next batch takes because of them. */
   #conflicts = 0;
+  #turn: SnapshotRequest['turn'];
   #commits = 0;
   #isModeStale = false;
   /** Set while the queue waits for a place. No timer runs then. */
@@ -76,11 +84,10 @@ export class PartitionQueue {
   #waitingSinceMs: number | undefined;
   #onArrival: (() => void) | undefined;
 
-  constructor(first: Job, parts: QueueParts, owner: QueueOwner) {
-    this.#jobs = [first];
-    this.#hasPartition = first.keys.length > 0;
+  constructor(jobs: Job[], parts: QueueParts, onIdle: () => void) {
+    this.#jobs = jobs;
     this.#parts = parts;
-    this.#owner = owner;
+    this.#onIdle = onIdle;
   }
 
   start(): void {
@@ -98,8 +105,10 @@ export class PartitionQueue {
   /** Each attempt needs one place in the listener's window, from the connection of any job. */
   #claimPlace(isResumed: boolean): void {
     const jobs = this.#jobs;
+    const wideKeys = this.#parts.isWide ? Math.min(keyCountOf(jobs), DATA_LIMITS.batchKeys) : 0;
     const claim: Claim = {
-      requestBytes: requestBytesOf(jobs),
+      requestBytes: requestBytesOf(jobs) + KEY_BYTES * wideKeys,
+      isHeavy: wideKeys > DATA_LIMITS.fewKeys,
       awaitsValue: jobs[0]!.steps[0]?.effect === 'read',
       isResumed,
       start: (release) => this.#run(release, isResumed),
@@ -149,8 +158,8 @@ export class PartitionQueue {
     }
     this.#jobs.shift();
     const isIdle = this.#jobs.length === 0;
-    if (isIdle) this.#owner.onIdle();
-    if (result instanceof KvError) fail(job, result);
+    if (isIdle) this.#onIdle();
+    if (result instanceof KvError) finish(job, result);
     else finish(job, [result.kind === 'read' ? stringReply(valueIn(result)) : OK]);
     if (!isIdle) this.#continue();
     release(result instanceof KvError ? undefined : resultValueBytes(result));
@@ -167,7 +176,8 @@ export class PartitionQueue {
         await this.#attempt(waiting);
       } catch (thrown) {
         const error = asKvError(thrown);
-        for (const job of waiting) fail(job, job.state === 'committing' ? uncertain(error) : error);
+        for (const job of waiting)
+          finish(job, job.state === 'committing' ? uncertain(error) : error);
       }
     }
     this.#continue();
@@ -183,7 +193,7 @@ export class PartitionQueue {
   #continue(): void {
     this.#prune();
     this.#clearTimer();
-    if (this.#jobs.length === 0) this.#owner.onIdle();
+    if (this.#jobs.length === 0) this.#onIdle();
     else this.#claimPlace(true);
   }
 
@@ -200,38 +210,35 @@ export class PartitionQueue {
     for (const job of this.#jobs) {
       if (!isOpen(job)) continue;
       const stale = staleRefusal(job);
-      if (stale !== undefined) fail(job, stale);
-      else if (job.deadlineMs < earliestMs) fail(job, this.#timeoutOf(job));
-      else if (job.keys.length > DATA_LIMITS.keys) fail(job, tooManyKeys(job.keys.length));
+      if (stale !== undefined) finish(job, stale);
+      else if (job.deadlineMs < earliestMs) finish(job, this.#timeoutOf(job));
+      else if (job.keys.length > DATA_LIMITS.keys) finish(job, tooManyKeys());
       else if (job.access.ended.aborted)
-        fail(job, new KvError('KV_FORBIDDEN', 'the login is no longer accepted; log in again'));
+        finish(job, new KvError('KV_FORBIDDEN', 'the login is no longer accepted; log in again'));
     }
     this.#jobs = this.#jobs.filter(isOpen);
-    if (this.#hasPartition) return;
-    const placed = this.#jobs.filter(({ keys }) => keys.length > 0);
-    this.#jobs = this.#jobs.filter(({ keys }) => keys.length === 0);
-    for (const job of placed) this.#owner.onPlaced(job);
   }
 
   /** @throws KvError if the namespace cannot be looked up */
   async #attempt(waiting: readonly Job[]): Promise<void> {
-    const { clock, timeoutMs, isStrict, batches } = this.#parts;
+    const { clock, timeoutMs, batches } = this.#parts;
     const { access, namespace } = waiting[0]!;
     const mode =
       (this.#isModeStale ? undefined : access.modeOf(namespace)) ??
       (await access.openNamespace(namespace, { create: false }));
     this.#isModeStale = false;
     for (const job of waiting) {
-      const refusal = modeRefusal(job, mode, isStrict);
-      if (refusal !== undefined) fail(job, refusal);
+      const refusal = modeRefusal(job, mode);
+      if (refusal !== undefined) finish(job, refusal);
     }
-    const jobs = leadingJobs(waiting.filter(isOpen), mode);
+    const jobs = leadingJobs(waiting.filter(isOpen), mode, this.#busyKeys);
     if (jobs.length === 0 || mode === 'siblings') return;
     batches.inc();
     const startMs = clock.monotonicMs();
     const deadlineMs = jobs[jobs.length - 1]!.deadlineMs - REQUEST_MARGIN * timeoutMs;
     const isContended = this.#conflicts > 0;
-    const end = await new Batch(jobs, { clock, mode, deadlineMs, isContended }).run();
+    const turn = isContended && mode === 'serial' && mayConflict(jobs) ? this.#turn : undefined;
+    const end = await new Batch(jobs, { clock, mode, deadlineMs, isContended, turn }).run();
     if (end.kind === 'needs-namespace') {
       await this.#createNamespace(jobs);
       return;
@@ -240,7 +247,7 @@ export class PartitionQueue {
     const answered = jobs.filter((job) => !isOpen(job)).length;
     const hasWritten = end.kind === 'written' || end.kind === 'committed';
     if ((hasWritten || end.kind === 'read') && answered > 0) this.#extendDeadlines(tookMs);
-    const waitMs = this.#waitAfter(end, tookMs);
+    const waitMs = this.#waitAfter(end, tookMs, access.hasWideTransactions());
     if (waitMs > 0 && this.#jobs.some(isOpen)) await this.#pause(waitMs, Infinity);
     // Busy clients send their next commands at once. Those would just miss the next batch, and each
     // command would take the time of two.
@@ -273,28 +280,43 @@ export class PartitionQueue {
     } catch (thrown) {
       // Whatever became of the namespace, the command has written nothing.
       const { code, message, hints } = asKvError(thrown);
-      fail(job, new KvError(code, message, { hints, cause: thrown }));
+      finish(job, new KvError(code, message, { hints, cause: thrown }));
     }
   }
 
   /** Acts on the end of a batch, and returns the time until the next one. */
-  #waitAfter(end: BatchEnd, tookMs: number): number {
-    const { random, conflicts } = this.#parts;
+  #waitAfter(end: BatchEnd, tookMs: number, hasTurns: boolean): number {
+    const { random, conflicts, isWide } = this.#parts;
     if (end.kind === 'refused') return this.#handleRefusal(end.error, end.jobs.filter(isOpen));
     const spanMs = Math.min(tookMs, DATA_LIMITS.backoffMs);
     if (end.kind === 'conflict') {
       conflicts.inc();
       this.#conflicts += 1;
+      if (isWide && end.key !== undefined)
+        this.#busyKeys = [byteText(end.key), ...this.#busyKeys].slice(0, BUSY_KEYS);
+      if (hasTurns) this.#askForTurn(tookMs);
+      if (hasTurns && this.#conflicts === 1) return 0;
       // The wait shrinks, so that the listener that has lost most often is the first to try again.
       return (spanMs * random.nextFloat()) / this.#conflicts;
     }
     const wasContended = this.#conflicts > 0;
     this.#conflicts = 0;
+    this.#turn = undefined;
     this.#batchJobs = Math.min(2 * this.#batchJobs, DATA_LIMITS.batchJobs);
+    if (hasTurns || end.kind !== 'committed') return 0;
     // A listener that never pauses would win every time, and would not notice the others.
-    if (end.kind !== 'committed' || !(wasContended || ++this.#commits % COMMITS_PER_TURN === 0))
-      return 0;
-    return spanMs;
+    return wasContended || ++this.#commits % COMMITS_PER_PAUSE === 0 ? spanMs : 0;
+  }
+
+  /** The age stays until a batch gets through, so that the longest waiter is served first. */
+  #askForTurn(tookMs: number): void {
+    const { clock, random } = this.#parts;
+    const ms = Math.floor(clock.wallMs());
+    const { age, holdMs } = this.#turn ?? {
+      age: { ms, logical: 0, writerHi: random.nextU32(), writerLo: random.nextU32() },
+      holdMs: 0,
+    };
+    this.#turn = { age, holdMs: Math.min(TURN_MAX_MS, Math.ceil(holdMs + TURN_MS + 2 * tookMs)) };
   }
 
   /**
@@ -317,13 +339,9 @@ export class PartitionQueue {
       this.#isModeStale = true;
       return DATA_LIMITS.backoffMs;
     }
-    if (OUTAGES.has(error.code)) for (const job of jobs) fail(job, error);
+    if (OUTAGES.has(error.code)) for (const job of jobs) finish(job, error);
     else if (jobs.length > 1) this.#batchJobs = Math.ceil(jobs.length / 2);
-    else if (error.code === 'KV_VALUE_TOO_LARGE' && first.halve !== undefined) {
-      first.state = 'done';
-      const halves = first.halve().map((half) => jobOf(first, half, first));
-      this.#jobs.splice(this.#jobs.indexOf(first), 1, ...halves);
-    } else fail(first, error);
+    else finish(first, error);
     return 0;
   }
 
@@ -332,7 +350,7 @@ export class PartitionQueue {
     const { clock } = this.#parts;
     this.#timer ??= clock.after(Math.max(0, oldest.deadlineMs - clock.monotonicMs()), () => {
       const nowMs = clock.monotonicMs();
-      for (const job of this.#jobs) if (job.deadlineMs <= nowMs) fail(job, this.#timeoutOf(job));
+      for (const job of this.#jobs) if (job.deadlineMs <= nowMs) finish(job, this.#timeoutOf(job));
       this.#timer = undefined;
       const next = this.#jobs.find(isOpen);
       if (next !== undefined) this.#setTimer(next);
@@ -345,11 +363,11 @@ export class PartitionQueue {
       return uncertain(
         new KvError('KV_WRITE_TIMEOUT', `the write was not confirmed within ${timeout}`),
       );
-    const cause =
+    const [code, cause] =
       this.#conflicts > 0
-        ? 'other clients kept changing its keys'
-        : 'the replicas, or earlier commands, were too slow';
-    return new KvError('KV_UNAVAILABLE', `the command could not run within ${timeout}: ${cause}`);
+        ? (['KV_CONTENDED', 'other clients kept changing its keys'] as const)
+        : (['KV_UNAVAILABLE', 'the replicas, or earlier commands, were too slow'] as const);
+    return new KvError(code, `the command could not run within ${timeout}: ${cause}`);
   }
 }
 
@@ -378,30 +396,48 @@ function requestBytesOf(jobs: readonly Job[]): number {
   return Math.min(bytes, DATA_LIMITS.transactionBytes);
 }
 
+function keyCountOf(jobs: readonly Job[]): number {
+  return jobs.reduce((sum, { keys }) => sum + keys.length, 0);
+}
+
 function valueIn({ found, value }: ClientResult & { kind: 'read' }): Uint8Array | undefined {
   return found ? (value ?? new Uint8Array(0)) : undefined;
 }
 
-/** Returns the jobs from the front of the queue that fit one batch. */
-function leadingJobs(jobs: readonly Job[], mode: NamespaceMode | undefined): readonly Job[] {
-  if (jobs.length < 2) return jobs;
-  // Without transactions, the order of two keys holds only if one request follows the other.
-  const keysMax = mode === 'lww' ? 1 : DATA_LIMITS.keys;
-  const names = new Set<string>();
-  for (const [at, { keys }] of jobs.entries()) {
-    for (const key of keys) names.add(byteText(key));
-    if (at > 0 && names.size > keysMax) return jobs.slice(0, at);
-  }
-  return jobs;
+function mayConflict(jobs: readonly Job[]): boolean {
+  return jobs.some(({ steps }) => writes(steps)) && !jobs.every(onlySets);
 }
 
-function modeRefusal(
-  job: Job,
+/**
+ * Returns the jobs from the front of the queue that fit one batch. A busy key must not make many
+ * others run again, or be held for their time, so a large batch has it in all its jobs or in none.
+ */
+function leadingJobs(
+  jobs: readonly Job[],
   mode: NamespaceMode | undefined,
-  isStrict: boolean,
-): KvError | undefined {
+  busyKeys: readonly string[],
+): readonly Job[] {
+  if (jobs.length < 2) return jobs;
+  // Without transactions, the order of two keys holds only if one request follows the other.
+  const keysMax = mode === 'lww' ? 1 : DATA_LIMITS.batchKeys;
+  const names = new Set<string>();
+  let end = jobs.findIndex(({ keys }, at) => {
+    for (const key of keys) names.add(byteText(key));
+    return at > 0 && names.size > keysMax;
+  });
+  if (end < 0) end = jobs.length;
+  if (busyKeys.length === 0 || names.size <= DATA_LIMITS.fewKeys) return jobs.slice(0, end);
+  const isBusy = ({ keys }: Job): boolean => keys.some((key) => busyKeys.includes(byteText(key)));
+  const startsBusy = isBusy(jobs[0]!);
+  return jobs.slice(
+    0,
+    jobs.findIndex((_, at) => at === end - 1 || isBusy(jobs[at + 1]!) !== startsBusy) + 1,
+  );
+}
+
+function modeRefusal(job: Job, mode: NamespaceMode | undefined): KvError | undefined {
   if (mode === undefined || mode === 'serial') return undefined;
-  const { namespace, steps, keys, watched } = job;
+  const { namespace, steps, watched } = job;
   if (watched !== undefined) return wrongMode('MULTI', namespace, mode);
   for (const { spec, effect } of steps) {
     const name = spec.name.toUpperCase();
@@ -411,8 +447,6 @@ function modeRefusal(
         namespace,
         mode,
       );
-    if (isStrict && effect !== 'read' && keys.length > 1)
-      return wrongMode(`with --redis-strict, ${name} of several keys`, namespace, mode);
   }
   return undefined;
 }

@@ -1,7 +1,8 @@
 import { KvError } from '../../core/errors.js';
-import type { ClientRequest, ClientResult } from '../../core/operations.js';
+import type { ClientRequest, ClientResult, SnapshotRequest } from '../../core/operations.js';
 import type { PartitionSnapshot } from '../../core/snapshot.js';
 import { firstKeyOf, type Transaction, type TransactionWrite } from '../../core/transaction.js';
+import type { Version } from '../../core/version/version.js';
 import type { CallerAccess } from '../../env/caller-access.js';
 import { assert } from '../../stdx/assert.js';
 import { NEW_CONTENT, type Change, type Entry } from './key-draft.js';
@@ -20,7 +21,7 @@ export function snapshotRequest(
   namespace: string,
   keys: readonly Uint8Array[],
   keysOnly: boolean,
-): ClientRequest {
+): SnapshotRequest {
   return { kind: 'snapshot', namespace, key: keys[0]!, keys, keysOnly, level: '', trace: false };
 }
 
@@ -31,7 +32,11 @@ export function writeRequest(namespace: string, { key, entry }: Change): ClientR
   return { namespace, level: '', trace: false, version: undefined, ...putOf(key, entry) };
 }
 
-export function transactRequest(namespace: string, transaction: Transaction): ClientRequest {
+export function transactRequest(
+  namespace: string,
+  transaction: Transaction,
+  turn?: Version,
+): ClientRequest {
   return {
     kind: 'transact',
     namespace,
@@ -40,6 +45,7 @@ export function transactRequest(namespace: string, transaction: Transaction): Cl
     trace: false,
     version: undefined,
     id: undefined,
+    turn,
     ...transaction,
   };
 }

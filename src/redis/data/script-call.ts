@@ -1,18 +1,17 @@
-import { partitionOf } from '../../core/ring/token.js';
 import { byteText } from '../../stdx/byte-text.js';
-import { equalBytes, utf8Encode } from '../../stdx/bytes.js';
+import { utf8Encode } from '../../stdx/bytes.js';
 import { missingCommandAdvice } from '../missing-commands.js';
 import { errorReply, type ErrorReply, type Reply } from '../reply.js';
 import { DATA_COMMANDS } from './command-table.js';
 import { hasValidArity, keysOf, type Args } from './command.js';
 import { wordOf } from './commands/arguments.js';
-import { crossSlotReply, failureReply } from './failure-reply.js';
+import { failureReply } from './failure-reply.js';
 import type { KeyDraft } from './key-draft.js';
 import { replyBytes, replySizeRefusal } from './run-steps.js';
 import type { MissingKeys } from './script-step.js';
 
 const WRONG_ARITY = errorReply('ERR Wrong number of args calling command from script');
-const KV_LIMIT = /^(?:CROSSSLOT |ERR (?:KV_|Unknown command |the DB option ))/;
+const KV_LIMIT = /^ERR (?:KV_|Unknown command |the DB option )/;
 
 /** Whether an error of `callFromScript` comes from a limit that Redis may not have. */
 export function isKvLimit({ text }: ErrorReply): boolean {
@@ -20,7 +19,7 @@ export function isKvLimit({ text }: ErrorReply): boolean {
 }
 
 /**
- * Runs one `redis.call` on a draft, with the checks of name, arity and partition. After
+ * Runs one `redis.call` on a draft, with the checks of name and arity. After
  * `missing-keys`, stop the script and return that as its result.
  */
 export function callFromScript(
@@ -33,15 +32,10 @@ export function callFromScript(
   if (spec === undefined) return keylessReply(name, args, draft.basis.nowMs);
   if (!hasValidArity(spec, args)) return WRONG_ARITY;
   if (spec.apply === undefined) return errorReply('ERR This command is not allowed from script');
-  const { partition, entries } = draft.basis;
+  const { entries } = draft.basis;
   if (spec.isWrite && isReadOnly)
     return errorReply('ERR Write commands are not allowed from read-only scripts.');
-  const keys = keysOf(spec, args);
-  for (const key of keys) {
-    const own = partition ?? partitionOf(keys[0]!);
-    if (!equalBytes(partitionOf(key), own)) return crossSlotReply(own, key);
-  }
-  const missing = keys.filter((key) => !entries.has(byteText(key)));
+  const missing = keysOf(spec, args).filter((key) => !entries.has(byteText(key)));
   if (missing.length > 0) return { kind: 'missing-keys', keys: missing };
   const reply = draft.run(spec.apply, args);
   // A read can name one value many times, and Lua gets a copy of each.

@@ -2,7 +2,7 @@ import type { ErrorReply, Reply } from '../reply.js';
 import type { Args } from './command.js';
 import type { Change, KeyDraftBasis } from './key-draft.js';
 
-/** Keys of the partition that a script uses and that were not read. */
+/** Keys that a script uses and that were not read. */
 export interface MissingKeys {
   readonly kind: 'missing-keys';
   readonly keys: readonly Uint8Array[];

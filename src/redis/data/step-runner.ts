@@ -1,162 +1,116 @@
 import { KvError } from '../../core/errors.js';
-import { formatSize } from '../../stdx/size.js';
-import { allSteps } from '../../stdx/steps.js';
+import { partitionOf } from '../../core/ring/token.js';
+import { byteText } from '../../stdx/byte-text.js';
+import { equalBytes } from '../../stdx/bytes.js';
 import type { ErrorReply, Reply } from '../reply.js';
 import { DATA_LIMITS } from './data-limits.js';
 import { failureReply } from './failure-reply.js';
-import {
-  distinct,
-  jobOf,
-  writes,
-  type JobContent,
-  type Step,
-  type Target,
-  type WatchedKey,
-} from './job.js';
+import { JobOrder, type Route } from './job-order.js';
+import { distinct, tooManyKeys, type JobContent, type Target } from './job.js';
 import type { Lane } from './lane.js';
-import type { PartitionQueues, Scope } from './partition-queues.js';
-import { groupsOf, isBulk, SplitRun, type Group } from './split.js';
-import { Turn } from './turn.js';
-import { atomicRefusal } from './watch.js';
+import type { PartitionQueues } from './partition-queues.js';
+import { splitJobs } from './split.js';
 
 /** A command, or the commands of a transaction. */
-export interface Work {
-  readonly steps: readonly Step[];
-  /** Undefined unless it is a transaction. */
-  readonly watched: readonly WatchedKey[] | undefined;
+export interface Work extends Pick<JobContent, 'steps' | 'watched'> {
   /** Gets the reply of each step, the error of the whole, or the news that a watched key changed. */
   readonly done: (result: Reply[] | ErrorReply | 'changed') => void;
 }
 
-/** Turns the commands of one connection into jobs: one if they are atomic, else one for each group. */
+/** What the routes of a connection's jobs are made from. */
+interface Scope {
+  readonly identity: string;
+  readonly namespace: string;
+  readonly isLww: boolean;
+  /** The engine has transactions across partitions here. */
+  readonly isAtomic: boolean;
+  /** The start of the names of its queues. */
+  readonly prefix: string;
+}
+
+/** Turns the commands of one connection into jobs, and chooses their queues. */
 export class StepRunner {
   readonly lane: Lane;
-  readonly #queues: PartitionQueues;
+  readonly order: JobOrder;
+  readonly #isUnordered: boolean;
   readonly #id: number;
-  /** The jobs in flight, and their keys. */
-  #jobs = 0;
-  #keys = 0;
-  /** The names of the queues, and what they were made from. */
-  #scope = { prefix: '', keyless: '', identity: '', namespace: '', isShared: true };
+  #scope: Scope | undefined;
 
   constructor(queues: PartitionQueues, id: number, lane: Lane) {
     this.lane = lane;
-    this.#queues = queues;
+    this.order = new JobOrder(queues, lane);
+    this.#isUnordered = queues.options.isUnordered;
     this.#id = id;
   }
 
-  /** Whether all groups of so many keys can be queued now, which fixes their order. */
-  hasRoomFor(keyCount: number): boolean {
-    return keyCount <= 1 || this.#keys + keyCount <= DATA_LIMITS.splitKeys;
+  /** Whether split commands have made more jobs than the connection's limits allow for. */
+  get isFull(): boolean {
+    return this.order.size > DATA_LIMITS.connectionJobs;
   }
 
   run(target: Target, work: Work): void {
-    const { steps, watched } = work;
-    const maySplit =
-      watched === undefined ? steps[0]!.keys.length > 1 && isBulk(steps[0]!) : watched.length === 0;
-    if (!maySplit) {
-      this.#runWhole(target, work);
-      return;
-    }
-    const start = (groups: readonly Group[]): void => {
-      if (watched !== undefined && groups.length <= 1) this.#runWhole(target, work);
-      else this.#split(target, work, groups);
-    };
-    // With so many keys it is a barrier, so no later command can overtake it.
-    const isLong = steps.reduce((sum, { keys }) => sum + keys.length, 0) > DATA_LIMITS.splitKeys;
-    if (isLong) void new Turn(this.#queues.options.clock).run(groupsOf(steps)).then(start);
-    else start(allSteps(groupsOf(steps)));
-  }
-
-  #runWhole(target: Target, work: Work): void {
     const { steps, watched, done } = work;
     const keys = keysOfWork(work);
-    const refusal = atomicRefusal(keys);
-    if (refusal !== undefined) {
-      done(refusal);
+    if (keys === undefined) {
+      done(failureReply(tooManyKeys()));
       return;
     }
-    this.#submit(target, {
-      steps,
-      keys,
-      watched,
-      halve: undefined,
-      done: (result) =>
-        done(Array.isArray(result) || result === 'changed' ? result : failureReply(result.error)),
-    });
-  }
-
-  #split(target: Target, work: Work, groups: readonly Group[]): void {
-    const { steps, watched, done } = work;
-    const { options, splitWrites, partialWrites } = this.#queues;
-    const isTransaction = watched !== undefined;
-    const isWrite = writes(steps);
-    if (isWrite && groups.length > 1 && options.isStrict) {
-      const message = `with --redis-strict, a command or transaction can write at most ${formatSize(DATA_LIMITS.transactionBytes)}; split it`;
-      done(
-        atomicRefusal(keysOfWork(work)) ?? failureReply(new KvError('KV_VALUE_TOO_LARGE', message)),
-      );
-      return;
-    }
-    if (isWrite && groups.length > 1) splitWrites.inc();
-    const mayHalve = !(isWrite && options.isStrict);
-    const submit = (job: JobContent): void => this.#submit(target, job);
-    new SplitRun({ steps, groups, isTransaction, mayHalve, partialWrites, submit, done }).advance();
-  }
-
-  #submit(target: Target, content: JobContent): void {
-    const { clock, timeoutMs } = this.#queues.options;
     const scope = this.#scopeOf(target);
-    const deadlineMs = clock.monotonicMs() + timeoutMs;
-    this.#queues.submit(
-      scope,
-      jobOf(target, this.#counted(content), { connection: this.lane, deadlineMs }),
-    );
-  }
-
-  /** Counts a job as in flight until it ends, or until its halves replace it. */
-  #counted({ steps, keys, watched, halve, done }: JobContent): JobContent {
-    const count = (sign: number): void => {
-      this.#jobs += sign;
-      this.#keys += sign * keys.length;
-    };
-    count(1);
-    return {
-      steps,
-      keys,
-      watched,
-      halve:
-        halve &&
-        (() => {
-          count(-1);
-          return halve().map((half) => this.#counted(half));
-        }),
-      done: (result) => {
-        count(-1);
-        done(result);
+    const jobs = (scope.isAtomic || keys.length < 2 ? undefined : splitJobs(work)) ?? [
+      {
+        steps,
+        keys,
+        watched,
+        done: (result) => done(result instanceof KvError ? failureReply(result) : result),
       },
-    };
+    ];
+    for (const job of jobs) this.order.add(target, job, this.#routeOf(scope, job.keys));
   }
 
   /**
-   * Connections share queues so that they share batches. In `lww` mode different keys cannot share
-   * one, so a connection has its own queues. It changes over only while none of its jobs waits.
+   * Jobs share a queue so that they share batches, and do not compete: those of one partition, and
+   * those across partitions that start with the same one. Large jobs queue with others of their size.
    */
+  #routeOf({ prefix, isAtomic }: Scope, keys: readonly Uint8Array[]): Route {
+    const isOrdered = isAtomic && !this.#isUnordered;
+    const runScope = isOrdered ? prefix : undefined;
+    const alone = (name: string, wideKeys: number): Route => ({
+      name,
+      wideKeys,
+      company: name,
+      runScope,
+    });
+    // A script may go on to use any key.
+    if (keys.length === 0) return alone(`own ${this.#id}${prefix}`, 0);
+    const partition = partitionOf(keys[0]!);
+    const name = prefix + byteText(partition);
+    if (keys.length === 1 || keys.every((key) => equalBytes(partitionOf(key), partition)))
+      return { name, wideKeys: 0, company: isOrdered ? name : prefix, runScope };
+    if (keys.length <= DATA_LIMITS.batchKeys) return alone(`wide ${name}`, DATA_LIMITS.batchKeys);
+    // The next power of two.
+    const size = Math.min(1 << (32 - Math.clz32(keys.length - 1)), DATA_LIMITS.keys);
+    return alone(`large ${size}${prefix}`, size);
+  }
+
+  /** In `lww` mode different keys cannot share a batch, so a connection has its own queues. */
   #scopeOf({ access, namespace }: Target): Scope {
     const { identity } = access;
+    const isLww = access.modeOf(namespace) === 'lww';
+    const isAtomic = !isLww && access.hasWideTransactions();
     const old = this.#scope;
-    const isShared = this.#jobs > 0 ? old.isShared : access.modeOf(namespace) !== 'lww';
-    if (identity !== old.identity || namespace !== old.namespace || isShared !== old.isShared) {
-      const prefix = JSON.stringify([identity, namespace, isShared ? 0 : this.#id]);
-      this.#scope = { prefix, keyless: `${this.#id}${prefix}`, identity, namespace, isShared };
-    }
-    return this.#scope;
+    const isSame = old?.identity === identity && old.namespace === namespace;
+    if (isSame && old.isLww === isLww && old.isAtomic === isAtomic) return old;
+    const prefix = JSON.stringify([identity, namespace, isLww ? this.#id : 0]);
+    return (this.#scope = { identity, namespace, isLww, isAtomic, prefix });
   }
 }
 
-function keysOfWork({ steps, watched }: Work): readonly Uint8Array[] {
+/** Returns the distinct keys, or undefined if there are too many. One command counts its repeats too. */
+function keysOfWork({ steps, watched }: Work): readonly Uint8Array[] | undefined {
+  if (steps.some(({ keys }) => keys.length > DATA_LIMITS.keys)) return undefined;
   if (watched === undefined) return distinct(steps[0]!.keys);
   const all = watched.map(({ key }) => key);
   for (const { keys } of steps) for (const key of keys) all.push(key);
-  return distinct(all);
+  const keys = distinct(all);
+  return keys.length > DATA_LIMITS.keys ? undefined : keys;
 }

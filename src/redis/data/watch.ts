@@ -1,32 +1,21 @@
 import { KvError } from '../../core/errors.js';
-import { partitionOf } from '../../core/ring/token.js';
+import { transactionMs } from '../../core/operations.js';
 import type { Clock } from '../../env/clock.js';
 import { byteText } from '../../stdx/byte-text.js';
-import { equalBytes } from '../../stdx/bytes.js';
 import { errorReply, type ErrorReply } from '../reply.js';
 import { DATA_LIMITS } from './data-limits.js';
-import { crossSlotReply, failureReply } from './failure-reply.js';
 import { distinct, tooManyKeys, type Target, type WatchedKey } from './job.js';
 import { execute, snapshotIn, snapshotRequest, wrongMode } from './requests.js';
 
-/** The keys that a connection watches. They share a partition. */
+/** The keys that a connection watches. */
 export interface Watch {
   readonly namespace: string;
   readonly keys: readonly WatchedKey[];
 }
 
 export const OTHER_DATABASE = errorReply(
-  'CROSSSLOT a transaction and the keys that it watches must be in one database',
+  'ERR a transaction and the keys that it watches must be in one database',
 );
-
-/** Returns the error for distinct keys that one atomic step cannot use. */
-export function atomicRefusal(keys: readonly Uint8Array[]): ErrorReply | undefined {
-  if (keys.length < 2) return undefined;
-  const partition = partitionOf(keys[0]!);
-  const other = keys.find((key) => !equalBytes(partitionOf(key), partition));
-  if (other !== undefined) return crossSlotReply(keys[0]!, other);
-  return keys.length > DATA_LIMITS.keys ? failureReply(tooManyKeys(keys.length)) : undefined;
-}
 
 /**
  * Reads the versions of further keys. A key that is already watched keeps its first version.
@@ -44,15 +33,16 @@ export async function extendWatch(
   const added = distinct(keys)
     .filter((key) => !names.has(byteText(key)))
     .map((key) => new Uint8Array(key));
-  const refusal = atomicRefusal([...known.map(({ key }) => key), ...added]);
-  if (refusal !== undefined) return refusal;
+  if (keys.length > DATA_LIMITS.keys || known.length + added.length > DATA_LIMITS.keys)
+    throw tooManyKeys();
   const mode =
     access.modeOf(namespace) ?? (await access.openNamespace(namespace, { create: false }));
   if (mode !== undefined && mode !== 'serial') throw wrongMode('WATCH', namespace, mode);
+  const request = snapshotRequest(namespace, added, true);
   const snapshot =
     mode === undefined || added.length === 0
       ? undefined
-      : snapshotIn(await execute(access, snapshotRequest(namespace, added, true), timeoutMs));
+      : snapshotIn(await execute(access, request, timeoutMs + transactionMs(request)));
   if (snapshot instanceof KvError) throw snapshot;
   const atMs = snapshot?.nowMs ?? clock.wallMs();
   const states = added.map((key, at) => {

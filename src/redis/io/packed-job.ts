@@ -32,7 +32,6 @@ function detached(basis: KeyDraftBasis): KeyDraftBasis {
   );
   return {
     ...basis,
-    partition: basis.partition && new Uint8Array(basis.partition),
     entries: new Map(entries),
   };
 }

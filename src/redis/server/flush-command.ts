@@ -103,6 +103,7 @@ async function remove(call: Call, request: ClientRequest, progress: Progress): P
     call.client.parts.session.lane.add({
       requestBytes: 0,
       awaitsValue: false,
+      isHeavy: false,
       isResumed: false,
       start,
     });

@@ -14,15 +14,7 @@ export type CloseReason =
   | 'no_login';
 
 /** A script can return any prefix, so only these become labels. */
-const PREFIXES = [
-  'CROSSSLOT',
-  'EXECABORT',
-  'NOAUTH',
-  'NOPERM',
-  'NOSCRIPT',
-  'WRONGPASS',
-  'WRONGTYPE',
-];
+const PREFIXES = ['EXECABORT', 'NOAUTH', 'NOPERM', 'NOSCRIPT', 'WRONGPASS', 'WRONGTYPE'];
 
 /** Counts a listener's connections and commands, for `/metrics`, `INFO` and `kv status`. */
 export class ListenerMetrics {

@@ -14,8 +14,8 @@ export interface RedisSettings {
   readonly namespace: string;
   /** The time that a command has from its turn. */
   readonly timeoutMs: number;
-  /** Runs each connection's commands one at a time, and refuses to split a write. */
-  readonly isStrict: boolean;
+  /** Keeps the order of a connection's commands only within each partition. */
+  readonly isUnordered: boolean;
 }
 
 export interface ListenerAddress {

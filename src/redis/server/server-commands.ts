@@ -117,7 +117,7 @@ function sectionsOf({ client, listener }: Call): Record<string, Record<string, s
       kv_version: listener.release,
       kv_namespace: namespace,
       kv_namespace_mode: client.access.modeOf(namespace) ?? 'none',
-      kv_strict: Number(settings.isStrict),
+      kv_unordered: Number(settings.isUnordered),
     },
     Clients: {
       connected_clients: listener.clients.size,

@@ -18,7 +18,7 @@ interface GivenSettings {
   readonly 'redis-listen'?: { readonly value: HostPort | 'off' };
   readonly 'redis-namespace'?: { readonly value: string };
   readonly 'redis-timeout'?: { readonly value: number };
-  readonly 'redis-strict'?: { readonly value: boolean };
+  readonly 'redis-unordered'?: { readonly value: boolean };
 }
 
 const TIMEOUT_MS = { min: 100, max: 20_000 };
@@ -48,9 +48,9 @@ export const REDIS_SETTINGS = [
     help: "time for one Redis command, 100ms to 20s; keep it below the clients' timeout",
   },
   {
-    name: 'redis-strict',
+    name: 'redis-unordered',
     value: 'boolean',
-    help: 'run the commands of a Redis connection one at a time, and never split a write',
+    help: 'speed up Redis pipelines by keeping their order only within each hash tag',
   },
 ] as const;
 
@@ -80,7 +80,7 @@ export function redisConfig(given: GivenSettings): RedisConfig {
     listen: listen === 'off' ? undefined : listen,
     namespace: given['redis-namespace']?.value ?? DEFAULT_REDIS_NAMESPACE,
     timeoutMs: given['redis-timeout']?.value ?? LISTENER_LIMITS.timeoutMs,
-    isStrict: given['redis-strict']?.value ?? false,
+    isUnordered: given['redis-unordered']?.value ?? false,
   };
 }
 
@@ -90,6 +90,6 @@ export function describeRedis(config: RedisConfig): Record<keyof GivenSettings, 
     'redis-listen': config.listen === undefined ? 'off' : formatAddress(config.listen),
     'redis-namespace': config.namespace,
     'redis-timeout': `${config.timeoutMs / 1000}s`,
-    'redis-strict': String(config.isStrict),
+    'redis-unordered': String(config.isUnordered),
   };
 }

@@ -108,7 +108,7 @@ const PARSERS = {
   'peer-listen': parseAddress,
   'http-listen': parseAddress,
   ...REDIS_PARSERS,
-  'redis-strict': parseBoolean,
+  'redis-unordered': parseBoolean,
   advertise: parseHost,
   'tls-dir': parsePath,
   insecure: parseBoolean,

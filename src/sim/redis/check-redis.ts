@@ -2,7 +2,7 @@ import { linearize } from '../check/linearizability/linearize.js';
 import type { Model } from '../check/linearizability/model.js';
 import type { Violation } from '../workload/history.js';
 
-/** The keys of a partition: a counter, a lock whose values are all different, and a hash of one field. */
+/** The keys of a group: a counter, a lock whose values are all different, and a hash of one field. */
 export const CELLS = ['count', 'lock', 'hash'] as const;
 
 /** A command whose keys are named by their cells. */
@@ -23,7 +23,7 @@ export type RedisOutcome =
   | { readonly kind: 'replied'; readonly text: string }
   | { readonly kind: 'not_applied' | 'unknown'; readonly text: string };
 
-/** One operation on a partition, in virtual time. */
+/** One operation on a group, in virtual time. */
 export interface RedisCall extends RedisIntent {
   readonly client: string;
   /** Equal for calls that were sent together, and must take effect in their order. */
@@ -53,7 +53,7 @@ interface State {
 const STEPS_MAX = 200_000;
 
 /** The sequential specification. It shares no code with the listener, so that it can check it. */
-const PARTITION: Model<string, Step> = {
+const GROUP: Model<string, Step> = {
   initial: '||||',
   isRead: ({ commands, order }) => order === undefined && commands.every(isRead),
   step: (text, { commands, watch, isTransaction, replies, order }) => {
@@ -104,6 +104,8 @@ function run(values: Values, [name, cell, ...rest]: Words): string {
   if (name === 'MGET') return `${shown(old)} ${shown(values.lock)}`;
   if (name === 'EXPIRE') return old === '' ? '0' : '1';
   if (name === 'SET') return second === 'NX' && old !== '' ? 'nil' : write(first, 'OK');
+  if (name === 'MSET') values.lock = rest[2] ?? '';
+  if (name === 'MSET') return write(first, 'OK');
   if (name === 'GETSET') return write(first, shown(old));
   if (name === 'DEL') return write('', old === '' ? '0' : '1');
   if (name === 'DELIFEQ') return old === first ? write('', '1') : '0';
@@ -113,11 +115,11 @@ function run(values: Values, [name, cell, ...rest]: Words): string {
 }
 
 /**
- * Checks that a partition's calls, in start order, are linearizable, and that each pipeline kept its
+ * Checks that a group's calls, in start order, are linearizable, and that each pipeline kept its
  * order. A call with an unknown outcome takes effect once or never. Returns `undecided` if the search
  * hits its step limit.
  */
-export function checkPartition(
+export function checkGroup(
   key: string,
   history: readonly RedisCall[],
 ): Violation | 'undecided' | undefined {
@@ -136,7 +138,7 @@ export function checkPartition(
       endAt: Infinity,
     })),
   );
-  const verdict = linearize(PARTITION, { calls, effects }, STEPS_MAX);
+  const verdict = linearize(GROUP, { calls, effects }, STEPS_MAX);
   if (verdict.kind !== 'not-linearizable')
     return verdict.kind === 'undecided' ? 'undecided' : undefined;
   const stuck = known[verdict.stuck]!;

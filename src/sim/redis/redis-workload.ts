@@ -1,3 +1,4 @@
+import { isAvailable } from '../../core/features.js';
 import type { Random } from '../../env/random.js';
 import { assert } from '../../stdx/assert.js';
 import { awaitRepair } from '../run/convergence.js';
@@ -6,7 +7,7 @@ import { chanceOf } from '../run/world.js';
 import { pick } from '../workload/key-space.js';
 import {
   CELLS,
-  checkPartition,
+  checkGroup,
   describeCall,
   type RedisCall,
   type RedisIntent,
@@ -15,9 +16,9 @@ import {
 } from './check-redis.js';
 import { NAMESPACE, SimListeners, type ReplyText, type SimRedisClient } from './sim-listeners.js';
 
-/** Partitions that rest long enough to be purged, or moved while nobody uses them. */
+/** Groups of keys that rest long enough to be purged, or moved while nobody uses them. */
 const COLD = 10;
-/** The contended partition changes this often, which keeps each history short enough to check. */
+/** The contended group changes this often, which keeps each history short enough to check. */
 const HOT_MS = 1_000;
 /** Clients start on a common beat, so that their commands share batches and compete. */
 const BEAT_MS = 500;
@@ -88,18 +89,18 @@ export class RedisWorkload implements ModeWorkload {
   async audit(auditor: ModeClient): Promise<void> {
     const { world, findings } = this.#parts;
     await world.cluster.scheduler.until(() => this.#busy === 0, SETTLE_MS);
-    const partitions = [...this.#histories.keys()];
+    const groups = [...this.#histories.keys()];
     const worker = this.#addWorker(auditor, 1);
-    for (const partition of partitions) await this.#finalRead(worker, partition);
+    for (const group of groups) await this.#finalRead(worker, group);
     for (const { connection } of this.#workers) connection?.close();
-    const keys = partitions.flatMap((partition) => CELLS.map((cell) => keyOf(partition, cell)));
+    const keys = groups.flatMap((group) => CELLS.map((cell) => keyOf(group, cell)));
     await awaitRepair(world, { namespace: NAMESPACE, keys }, findings);
   }
 
   check(): ReturnType<ModeWorkload['check']> {
     let undecided = 0;
-    for (const [partition, history] of this.#histories) {
-      const verdict = checkPartition(partition, history);
+    for (const [group, history] of this.#histories) {
+      const verdict = checkGroup(group, history);
       if (verdict === 'undecided') undecided += 1;
       else if (verdict !== undefined) this.#parts.findings.take(verdict);
     }
@@ -129,17 +130,14 @@ export class RedisWorkload implements ModeWorkload {
     return worker;
   }
 
-  async #finalRead(worker: Worker, partition: string): Promise<void> {
+  async #finalRead(worker: Worker, group: string): Promise<void> {
     const { scheduler } = this.#parts.world.cluster;
     for (let i = 0; i < READS; i++) {
-      const [outcome] = await scheduler.settle(
-        this.#send(worker, partition, [READ_ALL]),
-        SETTLE_MS,
-      );
+      const [outcome] = await scheduler.settle(this.#send(worker, group, [READ_ALL]), SETTLE_MS);
       if (outcome?.kind === 'replied') return;
       await scheduler.advance(READ_AGAIN_MS);
     }
-    this.#parts.findings.add('not-converged', `${partition} cannot be read`, { key: partition });
+    this.#parts.findings.add('not-converged', `${group} cannot be read`, { key: group });
   }
 
   #next(worker: Worker): void {
@@ -148,12 +146,12 @@ export class RedisWorkload implements ModeWorkload {
     const beatMs = BEAT_MS * pick([1, 2], random) - (scheduler.nowMs() % BEAT_MS);
     process.after((random.nextFloat() < 0.3 ? 0 : beatMs) + random.nextFloat() * JITTER_MS, () => {
       if (this.#stopped) return;
-      const partition =
+      const group =
         random.nextFloat() < 0.1
-          ? `cold-${random.nextU32() % COLD}`
-          : `hot-${Math.floor(scheduler.nowMs() / HOT_MS)}`;
+          ? this.#groupOf('cold', random.nextU32() % COLD)
+          : this.#groupOf('hot', Math.floor(scheduler.nowMs() / HOT_MS));
       this.#busy += 1;
-      void this.#act(worker, partition).then(() => {
+      void this.#act(worker, group).then(() => {
         this.#busy -= 1;
         if (random.nextFloat() < 0.05) worker.connection?.close();
         this.#next(worker);
@@ -161,9 +159,16 @@ export class RedisWorkload implements ModeWorkload {
     });
   }
 
-  async #act(worker: Worker, partition: string): Promise<void> {
+  /** Every other group has no hash tag, so that each of its keys is in another partition. */
+  #groupOf(kind: string, number: number): string {
+    const isSpread =
+      number % 2 === 1 && isAvailable(this.#parts.world.cluster.settings, 'transactions');
+    return isSpread ? `${kind}-${number}` : `{${kind}-${number}}`;
+  }
+
+  async #act(worker: Worker, group: string): Promise<void> {
     const { random } = worker;
-    const send = (...intents: RedisIntent[]) => this.#send(worker, partition, intents);
+    const send = (...intents: RedisIntent[]) => this.#send(worker, group, intents);
     const token = (): string => `v${++this.#count}`;
     const own = token();
     const share = random.nextFloat();
@@ -182,7 +187,7 @@ export class RedisWorkload implements ModeWorkload {
         await send({ commands, isTransaction: true, watch: own });
       else worker.connection?.close();
     } else {
-      const length = pick([1, 1, 1, 2, 4], random);
+      const length = pick([1, 1, 1, 2, 5], random);
       await send(...Array.from({ length }, () => chooseIntent(token(), random)));
     }
   }
@@ -190,7 +195,7 @@ export class RedisWorkload implements ModeWorkload {
   /** Sends operations in one write, and records them. */
   async #send(
     worker: Worker,
-    partition: string,
+    group: string,
     intents: readonly RedisIntent[],
   ): Promise<RedisOutcome[]> {
     const { world, options } = this.#parts;
@@ -198,25 +203,25 @@ export class RedisWorkload implements ModeWorkload {
     const connection = this.#connectionOf(worker);
     if (connection === undefined) return [];
     const common = { client: worker.name, pipeline: ++this.#count, startMs: scheduler.nowMs() };
-    const groups = intents.map((intent) => wireCommandsOf(partition, intent));
-    const replies = connection.send(groups.flat());
+    const commands = intents.map((intent) => wireCommandsOf(group, intent));
+    const replies = connection.send(commands.flat());
     let isOverdue = false;
     const patience = scheduler.after(PATIENCE_MS, () => {
       ({ isOverdue } = connection);
       connection.close();
     });
-    const history = this.#histories.get(partition) ?? [];
-    this.#histories.set(partition, history);
+    const history = this.#histories.get(group) ?? [];
+    this.#histories.set(group, history);
     const outcomes = intents.map(async (intent, at) => {
       const outcome: RedisOutcome = { kind: 'unknown', text: 'pending' };
       const call: RedisCall = { endMs: Infinity, outcome, ...common, ...intent };
       history.push(call);
-      const reply = await replies.splice(0, groups[at]!.length).pop();
+      const reply = await replies.splice(0, commands[at]!.length).pop();
       call.outcome = isOverdue ? OVERDUE : outcomeOf(intent, reply);
       call.endMs = scheduler.nowMs();
       const text = describeCall(call);
       scheduler.trace.text(text);
-      if (partition === options.follow) world.timeline.add(worker.name, text);
+      if (group === options.follow) world.timeline.add(worker.name, text);
       return call.outcome;
     });
     const all = await Promise.all(outcomes);
@@ -238,14 +243,14 @@ export class RedisWorkload implements ModeWorkload {
   }
 }
 
-function keyOf(partition: string, cell: string): string {
-  return `{${partition}}:${cell}`;
+function keyOf(group: string, cell: string): string {
+  return `${group}:${cell}`;
 }
 
-function wireCommandsOf(partition: string, { commands, isTransaction }: RedisIntent): string[][] {
+function wireCommandsOf(group: string, { commands, isTransaction }: RedisIntent): string[][] {
   const isCell = (word: string): boolean => CELLS.some((cell) => cell === word);
   const own = commands.map((words) =>
-    words.map((word) => (isCell(word) ? keyOf(partition, word) : word)),
+    words.map((word) => (isCell(word) ? keyOf(group, word) : word)),
   );
   return isTransaction === true ? [['MULTI'], ...own, ['EXEC']] : own;
 }
@@ -278,6 +283,7 @@ function chooseIntent(token: string, random: Random): RedisIntent {
       [['GET', 'lock']],
       [['MGET', 'count', 'lock']],
       [['SET', 'lock', token]],
+      [['MSET', 'count', `${amount}`, 'lock', token]],
       [['GETSET', 'lock', token]],
       [['DEL', 'lock']],
       [credit],

@@ -35,7 +35,7 @@ export class SimListeners {
     let listener = this.#listeners.get(run);
     if (listener === undefined) {
       const random = new SeededRandom(this.#random.nextU32());
-      const settings = { namespace: NAMESPACE, timeoutMs: TIMEOUT_MS, isStrict: false };
+      const settings = { namespace: NAMESPACE, timeoutMs: TIMEOUT_MS, isUnordered: false };
       const log = machine.log.logger(machine.name);
       const { sampler } = run.measures;
       listener = {

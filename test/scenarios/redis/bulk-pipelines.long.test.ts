@@ -1,5 +1,6 @@
 import { beforeAll, describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
+import type { ClientRequest } from '../../../src/core/operations.js';
 import type { CallerAccess } from '../../../src/env/caller-access.js';
 import { LOG_LIMITS } from '../../../src/store/log/log-limits.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
@@ -12,7 +13,10 @@ const KEYS = 100;
 let cluster: BootedCluster;
 
 beforeAll(async () => {
-  cluster = await BootedCluster.of(1, 1, (one) => (one.logLimits = LOG_LIMITS));
+  cluster = await BootedCluster.of(1, 1, (one) => {
+    one.logLimits = LOG_LIMITS;
+    one.finishUpgrade();
+  });
   await addNamespace(cluster, { name: 'redis' });
 });
 
@@ -23,14 +27,19 @@ const setsOf = (keys: readonly string[]): string[] => keys.map((key) => `SET ${k
 const errorsIn = (replies: readonly unknown[]): unknown[] =>
   replies.flat().filter((reply) => String(reply).startsWith('-'));
 
-/** Eight clients send at once to a cluster that serves one request in `eachMs`. */
-function load(eachMs: number, commandsOf: (keys: string[]) => string[]) {
-  const listener = new MemoryListener(cluster, 'n1');
+function keyCountOf(request: ClientRequest): number {
+  if (request.kind === 'snapshot') return request.keys.length;
+  return request.kind === 'transact' ? request.writes.length : 1;
+}
+
+/** Eight clients send at once to a cluster that serves one key in `eachMs`. */
+function load(eachMs: number, commandsOf: (keys: string[]) => string[], isUnordered = false) {
+  const listener = new MemoryListener(cluster, 'n1', { isUnordered });
   const access = listener.openAccess();
   const seen = { requests: 0, busyUntilMs: 0 };
   const execute: CallerAccess['execute'] = (request, remainingMs, done) => {
     seen.requests += 1;
-    seen.busyUntilMs = Math.max(seen.busyUntilMs, nowMs()) + eachMs;
+    seen.busyUntilMs = Math.max(seen.busyUntilMs, nowMs()) + eachMs * keyCountOf(request);
     const waitMs = seen.busyUntilMs - nowMs();
     cluster.scheduler.after(Math.min(waitMs, remainingMs), () => {
       if (waitMs < remainingMs) access.execute(request, remainingMs - waitMs, done);
@@ -66,8 +75,16 @@ describe('more work than the cluster can do within the timeout', () => {
     expect(replies).toHaveLength(8 * commandsOf(keysOf(0)).length);
   });
 
-  it('is shared in turn, and lets a single command pass, even on a waiting key', async () => {
+  it('lets a single command pass', async () => {
     const { clients, connect, replies } = load(8, setsOf);
+    await cluster.scheduler.advance(3_000);
+    expect(await connect().call('SET single 2')).toBe('+OK');
+    expect(clients.some((client) => client.replies.length < KEYS)).toBe(true);
+    await replies();
+  });
+
+  it('is shared in turn if unordered, and lets a single command pass, even on a waiting key', async () => {
+    const { clients, connect, replies } = load(8, setsOf, true);
     await cluster.scheduler.advance(3_000);
     expect(await connect().call(`SET 7:${KEYS - 1} 2`)).toBe('+OK');
     for (const client of clients) expect(client.replies.length).toBeGreaterThan(KEYS / 4);

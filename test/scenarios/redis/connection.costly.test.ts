@@ -15,7 +15,10 @@ const MIB = 1024 * 1024;
 let cluster: BootedCluster;
 
 beforeAll(async () => {
-  cluster = await BootedCluster.of(1, 1, withLittleUpkeep);
+  cluster = await BootedCluster.of(1, 1, (one) => {
+    withLittleUpkeep(one);
+    one.finishUpgrade();
+  });
   const client = new MemoryListener(cluster, 'n1').connect();
   await client.pipeline(['SET a 1', 'SET slow 2', ['SET', 'large', 'v'.repeat(MIB - 100)]]);
 });
@@ -29,7 +32,7 @@ function received({ metrics }: MemoryListener): number {
 }
 
 /** Opens a connection on which operations on `slow` wait for `release`. */
-function withSlowKey(listener = new MemoryListener(cluster, 'n1')) {
+function withSlowKey(listener = new MemoryListener(cluster, 'n1', { isUnordered: true })) {
   const started: string[] = [];
   let waiting: (() => void)[] | undefined = [];
   const client = listener.connect(() => {
@@ -51,7 +54,7 @@ function withSlowKey(listener = new MemoryListener(cluster, 'n1')) {
 }
 
 describe('a pipeline', () => {
-  it('runs partitions concurrently, and sends the replies in order with one write', async () => {
+  it('runs partitions concurrently if unordered, and sends the replies in order with one write', async () => {
     const { client, started, release } = withSlowKey();
     await client.call('PING');
     client.send(['GET slow', 'GET a', 'ECHO x']);
@@ -76,8 +79,8 @@ describe('a pipeline', () => {
     },
   );
 
-  it('runs one command at a time when strict', async () => {
-    const { client, started } = withSlowKey(new MemoryListener(cluster, 'n1', { isStrict: true }));
+  it('starts no command on another partition until the earlier ones have ended', async () => {
+    const { client, started } = withSlowKey(new MemoryListener(cluster, 'n1'));
     await client.call('GET a');
     client.send(['GET slow', 'GET a']);
     await cluster.scheduler.advance(50);

@@ -15,7 +15,7 @@ async function send(commands: readonly string[]): Promise<readonly unknown[]> {
 }
 
 beforeAll(async () => {
-  cluster = await BootedCluster.of(3);
+  cluster = await BootedCluster.of(3, 1, (one) => one.finishUpgrade());
   await addNamespace(cluster, { name: 'redis' });
   await send(['SET a 1', 'SET b 1', 'SET c 1 EX 100', 'HSET g x 1 y 2', 'HSET h x 1 y 2']);
   for (const name of ['n1', 'n2', 'n3'])

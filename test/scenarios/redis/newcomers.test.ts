@@ -79,11 +79,4 @@ describe('a refusal', () => {
       expect(reply).toMatch(advice);
     }
   });
-
-  it('of a transaction across tags offers a plain pipeline, unless it watches a key', async () => {
-    const { client } = await open('pipelines');
-    const mixed = ['MULTI', 'INCR a', 'GET b', 'EXEC'];
-    expect((await client.pipeline(mixed)).at(-1)).toMatch(/^-CROSSSLOT .*transaction=False/);
-    expect((await client.pipeline(['WATCH a', ...mixed])).at(-1)).toMatch(/^-CROSSSLOT .*email$/);
-  });
 });

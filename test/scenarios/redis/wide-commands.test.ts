@@ -13,14 +13,12 @@ let cluster: BootedCluster;
 let access: CallerAccess;
 
 beforeAll(async () => {
-  cluster = await BootedCluster.of(1);
+  cluster = await BootedCluster.of(1, 1, (one) => one.finishUpgrade());
   await addNamespace(cluster, { name: 'redis' });
   access = new MemoryListener(cluster, 'n1').openAccess();
 });
 
 it.each<[string, string[][], unknown]>([
-  ['EXISTS', [['EXISTS', ...names('{t}')]], 0],
-  ['DEL of one key', [['DEL', ...names('').map(() => 'none')]], 0],
   ['HSET', [['HSET', 'h', ...pairs]], WIDTH],
   ['HMGET', [['HMGET', 'h', ...names('f')]], names('f')],
   ['HDEL', [['HDEL', 'h', ...names('f')]], WIDTH],
@@ -28,26 +26,29 @@ it.each<[string, string[][], unknown]>([
   const real = cluster.at('n1').process;
   let looks = 0;
   let turns = 0;
-  let isSent = false;
   // Each look at this clock finds that time has passed.
   const clock = overriding(real, {
-    monotonicMs: () => real.monotonicMs() + (isSent ? looks : ++looks) * 5,
+    monotonicMs: () => real.monotonicMs() + ++looks * 5,
     after: (delayMs, run) => {
-      if (delayMs === 0 && !isSent) turns += 1;
+      if (delayMs === 0) turns += 1;
       return real.after(delayMs, run);
     },
   });
   const listener = new MemoryListener(cluster, 'n1', { clock, timeoutMs: 20_000 });
-  const execute: CallerAccess['execute'] = (request, ms, done) => {
-    // A command on keys must yield before its first read, and one on fields after it.
-    isSent = !commands[0]![0]!.startsWith('H');
-    access.execute(request, ms, done);
-  };
-  const client = listener.connect(() => overriding(access, { execute }));
+  const client = listener.connect(() => overriding(access, { close: () => undefined }));
   expect((await client.pipeline(commands)).at(-1)).toEqual(reply);
   expect(turns).toBeGreaterThan(4);
   listener.server.close();
 });
+
+it.each(['EXISTS', 'DEL', 'MGET'])(
+  '%s cannot name even one key over 10,000 times',
+  async (name) => {
+    const stage = new DataStage(cluster);
+    const reply = await stage.connect().call([name, ...Array.from({ length: 10_001 }, () => 'k')]);
+    expect([reply, stage.requests]).toEqual([expect.stringContaining('at most 10000 keys'), []]);
+  },
+);
 
 it('CLIENT LIST takes more ids than a listener has connections', async () => {
   const listener = new MemoryListener(cluster, 'n1');

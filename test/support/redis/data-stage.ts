@@ -19,7 +19,7 @@ export type Line = string | readonly string[];
 
 export interface StageOptions {
   readonly node?: string;
-  readonly isStrict?: boolean;
+  readonly isUnordered?: boolean;
   /** Lets the listener read its node's replica. By default it cannot, like that of a router. */
   readonly guesses?: boolean;
   readonly prepareScript?: PrepareScript;
@@ -52,7 +52,7 @@ export class DataStage {
   readonly #data: DataCommands;
 
   constructor(cluster: BootedCluster, options: StageOptions = {}) {
-    const { node: name = 'n1', isStrict = false, prepareScript } = options;
+    const { node: name = 'n1', isUnordered = false, prepareScript } = options;
     const { node, process: clock } = cluster.at(name);
     const parts = { clock, random: cluster.random, timeoutMs: TIMEOUT_MS };
     const metadata = () => node.metadata.current()?.metadata;
@@ -60,7 +60,7 @@ export class DataStage {
       new Caller({ kind: 'none', tls: false }, 'client:1', metadata),
     );
     this.cluster = cluster;
-    this.#data = new DataCommands({ metrics: this.metrics, isStrict, prepareScript, ...parts });
+    this.#data = new DataCommands({ metrics: this.metrics, isUnordered, prepareScript, ...parts });
     this.access = {
       user: real.user,
       identity: real.identity,
@@ -84,6 +84,7 @@ export class DataStage {
       mayRead: (namespace) => real.mayRead(namespace),
       idOf: (namespace) => real.idOf(namespace),
       modeOf: (namespace) => real.modeOf(namespace),
+      hasWideTransactions: () => real.hasWideTransactions(),
       openNamespace: (namespace, how) => real.openNamespace(namespace, how),
       close: () => real.close(),
     };

@@ -28,7 +28,7 @@ export class MemoryListener {
   ) {
     const { node, process, measures } = cluster.at(name);
     const { sampler } = clock === process ? measures : createMeasures(clock);
-    const settings = { namespace: 'redis', timeoutMs: 2_500, isStrict: false, ...given };
+    const settings = { namespace: 'redis', timeoutMs: 2_500, isUnordered: false, ...given };
     const env = { clock, random: new SeededRandom(Number(name.slice(1))) };
     const logins = new NodeLogins({ ...env, ...settings, node });
     const metadata = () => node.metadata.current()?.metadata;

@@ -10,7 +10,7 @@ interface RunOptions {
   readonly client?: object;
 }
 
-/** Runs an EVAL command on a partition in which only the key `k` was read, and is missing. */
+/** Runs an EVAL command after only the key `k` was read, which is missing. */
 export async function evaluate(
   scripts: Scripts,
   words: readonly string[],
@@ -20,7 +20,6 @@ export async function evaluate(
   if (isErrorReply(step)) return { reply: wireOf(step, protocol), written: [] };
   const entries = new Map<string, Entry | undefined>([['k', undefined]]);
   const basis = {
-    partition: utf8Encode('k'),
     nowMs: 1_700_000_000_123,
     defaultTtlMs: undefined,
     entries,

@@ -24,8 +24,8 @@ describe('the suggested restart command', () => {
   });
 
   it('gives a switch no value', () => {
-    expect(again({ 'redis-strict': true })).toMatch(/ --redis-strict$/);
-    expect(again({}, { KV_NODE_REDIS_STRICT: 'no' })).not.toContain('strict');
+    expect(again({ 'redis-unordered': true })).toMatch(/ --redis-unordered$/);
+    expect(again({}, { KV_NODE_REDIS_UNORDERED: 'no' })).not.toContain('unordered');
   });
 
   it('quotes arguments for the shell', () => {

@@ -1,12 +1,10 @@
 import { beforeAll, describe, expect, it } from 'vitest';
 import { KvError } from '../../../../src/core/errors.js';
 import { isWrite } from '../../../../src/core/operations.js';
-import { DATA_COMMANDS } from '../../../../src/redis/data/command-table.js';
 import { KeyDraft } from '../../../../src/redis/data/key-draft.js';
 import { callFromScript } from '../../../../src/redis/data/script-call.js';
 import type { PrepareScript } from '../../../../src/redis/data/script-step.js';
 import { OK, type Reply } from '../../../../src/redis/reply.js';
-import { assert } from '../../../../src/stdx/assert.js';
 import { utf8Decode, utf8Encode } from '../../../../src/stdx/bytes.js';
 import { BootedCluster } from '../../../support/cluster/booted-cluster.js';
 import {
@@ -22,7 +20,7 @@ const LOST = new KvError('KV_WRITE_TIMEOUT', 'no reply', { outcome: 'unknown' })
 let cluster: BootedCluster;
 
 beforeAll(async () => {
-  cluster = await BootedCluster.of(1);
+  cluster = await BootedCluster.of(1, 1, (one) => one.finishUpgrade());
   await addNamespace(cluster, { name: 'redis' });
   await addNamespace(cluster, { name: 'cache', defaultTtlMs: 60_000 });
   await addNamespace(cluster, { name: 'carts', mode: 'siblings' });
@@ -165,7 +163,7 @@ describe('a transaction', () => {
 
   it.each([
     ['a wrong arity', 'GET', 'EXECABORT'],
-    ['another hash tag', 'INCR other', 'CROSSSLOT .*\\{tag\\}'],
+    ['a value in another hash tag that is too large', ['SET', 'big', TOO_LARGE], 'ERR KV_VALUE'],
     [
       'a value that is too large',
       ['SET', '{x}big', TOO_LARGE],
@@ -173,7 +171,7 @@ describe('a transaction', () => {
     ],
     [
       'too many keys',
-      `MSET ${numbered(128, (i) => `{x}${i} v`).join(' ')}`,
+      `MSET ${numbered(10_000, (i) => `x${i} v`).join(' ')}`,
       'ERR KV_USAGE not applied',
     ],
   ])('with %s writes nothing', async (_, line, start) => {
@@ -207,7 +205,8 @@ describe('a transaction', () => {
 
   it('does not run after a failed WATCH, unless its keys are watched again', async () => {
     const { stage, client } = open();
-    expect(await client.call('WATCH g1 g2')).toEqual(error('CROSSSLOT'));
+    const many = numbered(10_001, (i) => `g${i}`);
+    expect(await client.call(['WATCH', ...many])).toEqual(error('ERR KV_USAGE'));
     expect(await client.transaction('SET g1 x')).toEqual(error('EXECABORT'));
     const { route } = stage;
     stage.route = async () => new KvError('KV_UNAVAILABLE', 'no quorum');
@@ -215,80 +214,6 @@ describe('a transaction', () => {
     stage.route = route;
     await client.call('WATCH g1');
     expect(await client.transaction('SET g1 x')).toEqual(['OK']);
-  });
-});
-
-describe('across hash tags', () => {
-  it('bulk commands are split, and their replies merged', async () => {
-    const { stage, client } = open();
-    const lines = ['MSET b1 1 b2 2 b1 3', 'MGET b2  b9 b1', 'EXISTS b1 b1 b9', 'DEL b1 b2 b1 b9'];
-    expect(await client.pipeline(...lines)).toEqual(['OK', ['2', null, null, '3'], 2, 2]);
-    expect(stage.metrics.value('kv_redis_split_writes_total')).toBe(2);
-  });
-
-  it('a large bulk command is a barrier, and runs in groups of 128 keys', async () => {
-    const { stage, client } = open();
-    const words = ['MSET', ...numbered(1_300, (i) => `{many}${i}`).flatMap((key) => [key, 'v'])];
-    const spec = DATA_COMMANDS.get('mset');
-    assert(spec !== undefined, 'MSET is a command');
-    expect(client.session.isBarrier(spec, words.map(utf8Encode))).toBe(true);
-    expect(await client.call(words)).toBe('OK');
-    expect(stage.takeKinds()).toEqual(numbered(11, () => 'transact'));
-  });
-
-  it('a group whose values do not fit one snapshot is halved', async () => {
-    const { stage, client } = open();
-    stage.route = async (request, send) =>
-      request.kind === 'snapshot' && request.keys.length > 2
-        ? new KvError('KV_VALUE_TOO_LARGE', 'read fewer keys')
-        : await send();
-    const lines = ['MSET {h}1 a {h}4 d', 'MGET {h}1 {h}2 {h}3 {h}4 {h}5', 'DEL {h}4'];
-    expect(await client.pipeline(...lines)).toEqual(['OK', ['a', null, null, 'd', null], 1]);
-  });
-
-  it('a transaction that sets values and their expiries is split without a read', async () => {
-    const { stage, client } = open();
-    expect(await client.transaction('MSET e1 a e2 b', 'EXPIRE e1 50', 'EXPIRE e2 70')).toEqual([
-      'OK',
-      1,
-      1,
-    ]);
-    expect(stage.takeKinds()).toEqual(['put', 'put']);
-    expect(await client.transaction('TTL e1', 'TTL e2')).toEqual([50, 70]);
-  });
-
-  it.each([
-    [['RENAME c1 c2']],
-    [['MSETNX c1 1 c2 2']],
-    [['SET c1 1', 'DEL c2']],
-    [['SET c1 1', 'GET c2']],
-    [['SET c1 1', 'SET c2 1 NX']],
-    [['SET c1 1', 'EXPIRE c2 5']],
-  ])('%j is refused before any request', async (lines) => {
-    const { stage, client } = open();
-    expect(await client.transaction(...lines)).toEqual(error('CROSSSLOT'));
-    expect(stage.takeKinds()).toEqual([]);
-  });
-
-  it('a failed group is reported as partly applied', async () => {
-    const { stage, client } = open();
-    const refused = 'ERR KV_VALUE_TOO_LARGE';
-    expect(await client.call(['MSET', 'p1', 'a', 'p2', TOO_LARGE])).toEqual(
-      error(`${refused} partly applied`),
-    );
-    expect(await client.call(['MSET', '{p}1', 'a', '{p}2', TOO_LARGE])).toEqual(
-      error(`${refused} not applied`),
-    );
-    expect(await client.call('MGET p1 {p}1')).toEqual(['a', null]);
-    expect(stage.metrics.value('kv_redis_partial_writes_total')).toBe(1);
-  });
-
-  it('strict mode splits reads, and no writes', async () => {
-    const { stage, client } = open({ isStrict: true });
-    const lines = ['MSET s1 1 s2 2', 'DEL s1 s2', 'MGET s1 s2', 'MSET {s}1 1 {s}2 2'];
-    const refused = error('CROSSSLOT');
-    expect(await client.pipeline(...lines)).toEqual([refused, refused, [null, null], 'OK']);
-    expect(await stage.connect('default').call(lines[3]!)).toEqual(error('ERR KV_WRONG_MODE'));
   });
 });
 
@@ -372,7 +297,7 @@ describe('a script', () => {
     return { kind: 'done', reply, changes: [...draft.changes.values()] };
   };
 
-  it('gets the undeclared keys of its partition, and applies once', async () => {
+  it('gets its undeclared keys, and applies once', async () => {
     const { client } = open({ prepareScript });
     const script = ['EVAL', 'INCR {z}a;INCR {z}b', '1', '{z}a'];
     expect(await client.pipeline('GET {z}a', 'INCR {z}b', script, 'GET {z}a')).toEqual([
@@ -382,7 +307,8 @@ describe('a script', () => {
       '1',
     ]);
     expect(await client.call(['EVAL', 'INCR {z}b', '0'])).toBe(3);
-    expect(await client.call(['EVAL', 'GET {z}b;GET other', '0'])).toEqual(error('CROSSSLOT'));
+    const anywhere = ['EVAL', 'INCR {z}b;INCR other', '0'];
+    expect(await client.pipeline('SET other 7', anywhere, 'GET {z}b')).toEqual(['OK', 8, '4']);
   });
 
   it('of a reader may read, and writes nothing', async () => {

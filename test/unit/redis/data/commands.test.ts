@@ -12,7 +12,7 @@ const NOT_AN_INTEGER = '-ERR value is not an integer or out of range';
 const MARK = 'ff6b767265646973';
 
 function emptyDraft(defaultTtlMs?: number): KeyDraft {
-  return new KeyDraft({ partition: undefined, nowMs: 1_000_000, defaultTtlMs, entries: new Map() });
+  return new KeyDraft({ nowMs: 1_000_000, defaultTtlMs, entries: new Map() });
 }
 
 function run(draft: KeyDraft, line: string): unknown {

@@ -35,7 +35,6 @@ describe('a command that names one large value many times', () => {
   it('fails in a script, before the reply is copied for Lua', () => {
     const entries = new Map([['s', { stored: utf8Encode(LARGE), expiry: NEVER }]]);
     const draft = new KeyDraft({
-      partition: undefined,
       nowMs: 0,
       defaultTtlMs: undefined,
       entries,
@@ -58,7 +57,7 @@ describe('a transaction of slow commands on small values', () => {
         return real.after(delayMs, run);
       },
     });
-    const parts = { clock, random: cluster.random, timeoutMs: 2_500, isStrict: false };
+    const parts = { clock, random: cluster.random, timeoutMs: 2_500, isUnordered: false };
     const session = new DataCommands({ ...parts, metrics: new MetricsRecorder() }).openSession();
     const client = new StageClient(new DataStage(cluster), session, 'redis');
     await client.call('MULTI');

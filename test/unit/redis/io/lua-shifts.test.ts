@@ -9,7 +9,7 @@ import { packJob } from '../../../../src/redis/io/packed-job.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
 
 const vm = new LuaVm();
-const basis = { partition: undefined, nowMs: 0, defaultTtlMs: undefined, entries: new Map() };
+const basis = { nowMs: 0, defaultTtlMs: undefined, entries: new Map() };
 
 function request(id: number, client: number, source = 'return 1'): LuaRequest {
   const body = utf8Encode(source);

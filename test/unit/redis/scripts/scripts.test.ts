@@ -106,14 +106,14 @@ describe('a script', () => {
   it.each([
     "error('late')",
     "redis.call('hget', 'k', 'f')",
-    "redis.pcall('get', 'bob') return 1",
+    "redis.pcall('incr', '') return 1",
     "redis.pcall('lpush', 'k', 1) redis.call('get', 'k') error('late')",
   ])('keeps the writes before %s', async (source) => {
     expect((await run(`redis.call('set', 'k', 1) ${source}`)).written).toEqual(['k']);
   });
 
   it.each([
-    "redis.call('incr', 'bob')",
+    "redis.call('incr', '')",
     "redis.call('lpush', 'k', 1)",
     "redis.call('keys', '*')",
     "redis.call('set', '', 1)",
@@ -121,9 +121,9 @@ describe('a script', () => {
     "redis.call('del', 'k') redis.call('hset', 'k', 'f', ('x'):rep(2^20))",
     "redis.call('copy', 'k', 'k', 'db', 1)",
     "redis.acl_check_cmd('get', 'k')",
-    "return redis.pcall('incr', 'bob')",
-    "if redis.pcall('incr', 'bob').err then return redis.error_reply('no credit') end",
-    "local _, why = pcall(redis.call, 'incr', 'bob') redis.call('get', 'k') error(why)",
+    "return redis.pcall('incr', '')",
+    "if redis.pcall('incr', '').err then return redis.error_reply('no credit') end",
+    "local _, why = pcall(redis.call, 'incr', '') redis.call('get', 'k') error(why)",
   ])('writes nothing if a limit of kv ends it: %s', async (source) => {
     const { reply, written } = await run(`redis.call('set', 'k', 1) ${source}`);
     expect([reply[0], written]).toEqual(['-', []]);
