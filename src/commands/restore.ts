@@ -12,6 +12,7 @@ import { renderRestore, type RestoreResult } from '../cli/restore/render-restore
 import { RestoreJobs } from '../cli/restore/restore-jobs.js';
 import { RestoreProgress } from '../cli/restore/restore-progress.js';
 import { RestoreRun, type RestoreOptions } from '../cli/restore/restore-run.js';
+import { SELECTION_FLAGS, selectionOf } from '../cli/restore/selection-flags.js';
 import { shareOf } from '../cli/restore/share-flags.js';
 import type { KvClient } from '../client/client.js';
 import { systemEnv } from '../client/grpc/system-env.js';
@@ -29,6 +30,8 @@ export default class Restore extends ClientCommand {
 
   static override readonly description = `Reads DIR on this machine, verifies the whole backup, writes its keys to the cluster and checks that each one arrived. The cluster can have any size and replication. A restore never overwrites data: each target namespace must be missing or empty.
 
+--prefix and --tag restore only some keys. With both, a key needs one of the prefixes and one of the tags. To undo a mistake, restore the keys under another name, check them, and copy them back with \`kv export\` and \`kv import\`.
+
 To resume an interrupted restore, run the same command again. It keeps its progress in --temp-dir. Writes and deletes made in the meantime are kept. Retention spares the backup meanwhile, if this command may write to DIR. Repeating a complete restore does not undo later writes or deletes either: to start afresh, drop the namespace first.
 
 From the first write, \`kv job list\` shows the progress, and \`kv job cancel\` stops the restore.
@@ -45,6 +48,7 @@ To bring back a whole cluster in its old shape, start its nodes with --restore i
     '<%= config.bin %> <%= command.id %> /mnt/backups --worker 3/300 --jobs 4 --temp-dir /mnt/scratch',
     '<%= config.bin %> <%= command.id %> /mnt/backups -n orders --as orders-before',
     '<%= config.bin %> <%= command.id %> /mnt/backups -n orders --as orders-before --at 2026-03-01T14:05:00Z',
+    '<%= config.bin %> <%= command.id %> /mnt/backups -n bank --as bank-before --at 2026-03-01T14:05:00Z --tag alice --tag bob',
   ];
 
   static override readonly args = {
@@ -66,6 +70,7 @@ To bring back a whole cluster in its old shape, start its nodes with --restore i
       summary: 'namespaces to restore [default: all]',
       ...LIST,
     }),
+    ...SELECTION_FLAGS,
     as: Flags.string({ helpValue: 'NAME', summary: 'restore the namespace under this name' }),
     replication: replicationFlag({
       summary: 'replicas of the namespaces that are created [default: as in the backup]',
@@ -112,6 +117,7 @@ To bring back a whole cluster in its old shape, start its nodes with --restore i
       id: flags.backup,
       atMs,
       namespaces,
+      selection: selectionOf(flags),
       without,
       acceptsLoss,
       tempDir,

@@ -78,6 +78,7 @@ interface LogReaderParts {
   readonly namespaces: ReadonlySet<number>;
   /** The namespaces whose large records are sorted too. */
   readonly inlined: ReadonlySet<number>;
+  readonly selects?: ((key: Uint8Array) => boolean) | undefined;
   readonly cut: LogCut;
   readonly pieces: number;
 }
@@ -315,6 +316,7 @@ export class LogReader {
   }
 
   #emitId({ namespace, token, partition, id }: StateKey, event: KeyEvent): void {
+    if (this.#parts.selects?.(partition) === false) return;
     const subject = { namespace, token, key: new FieldWriter().bytes(partition).raw(id).copy() };
     const key = encodeSubject(subject, 'id', this.#parts.pieces);
     this.#parts.sort.add({ key, value: encodeKeyEvent(event) });
@@ -369,7 +371,9 @@ export class LogReader {
   }
 
   #emit(dataKey: Uint8Array, event: KeyEvent): void {
-    const key = encodeSubject(decodeDataKey(dataKey), 'key', this.#parts.pieces);
+    const subject = decodeDataKey(dataKey);
+    if (this.#parts.selects?.(subject.key) === false) return;
+    const key = encodeSubject(subject, 'key', this.#parts.pieces);
     this.#parts.sort.add({ key, value: encodeKeyEvent(event) });
   }
 }

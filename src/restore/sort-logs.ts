@@ -14,6 +14,8 @@ export interface ReadParts {
   readonly atMs?: number | undefined;
   /** Other nodes than the backup's owners may have owned a key at that moment. */
   readonly crossesPlan?: boolean | undefined;
+  /** Tests the keys to restore, and the partitions whose ids to restore. Undefined for all. */
+  readonly selects?: ((key: Uint8Array) => boolean) | undefined;
   /** The number of tasks in each stage, and of token ranges. */
   readonly pieces: number;
   readonly folder: WorkFolder;
@@ -92,7 +94,7 @@ async function* segmentsOf(
 }
 
 async function sortSegments(parts: ReadParts, task: number): Promise<SortedLogs> {
-  const { backup, pieces, folder, runner, onProgress } = parts;
+  const { backup, selects, pieces, folder, runner, onProgress } = parts;
   const cut = cutOf(parts);
   const namespaces = new Set(parts.namespaces.map(({ id }) => id));
   // The merge needs every replica's siblings, in the order of the keys.
@@ -106,7 +108,7 @@ async function sortSegments(parts: ReadParts, task: number): Promise<SortedLogs>
   const notes: LogNotes[] = [];
   for await (const { source, segments } of segmentsOf(parts, task)) {
     const log = backup.logs[source]!;
-    const logReader = new LogReader({ source, sort, namespaces, inlined, cut, pieces });
+    const logReader = new LogReader({ source, sort, namespaces, inlined, selects, cut, pieces });
     for (const segment of segments) {
       for await (const { frame, reader } of framesOf(log, segment)) {
         await logReader.add(frame, reader, segment);

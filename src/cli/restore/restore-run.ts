@@ -133,7 +133,7 @@ export class RestoreRun {
   #keys: { done: number; readonly total: number } | undefined;
 
   constructor(env: RestoreEnv, options: RestoreOptions) {
-    const { id, atMs, namespaces, share } = options.source;
+    const { id, atMs, namespaces, selection, share } = options.source;
     this.#reporter = new RestoreReporter(env);
     const signal = AbortSignal.any([env.signal, this.#reporter.signal]);
     const onProgress: OnProgress = (step, done, total) => {
@@ -144,7 +144,9 @@ export class RestoreRun {
     this.#env = { ...env, signal };
     this.#options = { ...options, onProgress };
     this.#writer = new RestoreWriter(this.#env, share, options.batchLimits);
-    this.#writerId = writerOf([id, atMs, ...namespaces.map((one) => one.id)]);
+    this.#writerId = writerOf(
+      [id, atMs, ...namespaces.map((one) => one.id)].concat(selection ?? []),
+    );
   }
 
   /** Describes what a run that ended early has left behind. */
@@ -195,6 +197,7 @@ export class RestoreRun {
     if (before.state.kind === 'running' && !dryRun) this.#reporter.start(before.state.record);
     this.#options.jobs?.start(target, atMs);
     const snapshot = await this.#read(atMs, folder);
+    refuseNoKeys(snapshot, source);
     const damage = damageOf(snapshot, this.#options);
     const after = await this.#writer.retrying((client) => this.#inspect(client));
     // Beginning now would revive a restore that was cancelled while this run was reading.
@@ -289,11 +292,7 @@ export class RestoreRun {
         ));
       return { isFinal, ...begun(found, isComplete) };
     }
-    if (occupied !== undefined)
-      throw new KvError(
-        'KV_RESTORE_REFUSED',
-        `namespace ${occupied} already holds keys, and a restore never overwrites data: use an empty cluster, or another name with -n ${as === undefined ? occupied : source.namespaces[0]?.name} --as NAME`,
-      );
+    if (occupied !== undefined) throw refusalOfOccupied(occupied, this.#options);
     if (namespaces.length + names.size - targets.length > LIMITS.namespaces)
       throw badUsage(
         `the restore would exceed the limit of ${LIMITS.namespaces} namespaces: choose fewer with -n`,
@@ -422,6 +421,30 @@ export class RestoreRun {
       throw new KvError('KV_RESTORE_REFUSED', `${name} has just been created in another mode`);
     });
   }
+}
+
+function refusalOfOccupied(target: string, { source, as }: RestoreOptions): KvError {
+  const rename = `-n ${as === undefined ? target : source.namespaces[0]?.name} --as NAME`;
+  const problem = `namespace ${target} already holds keys, and a restore never overwrites data`;
+  if (source.selection === undefined || as !== undefined)
+    return new KvError(
+      'KV_RESTORE_REFUSED',
+      `${problem}: use an empty cluster, or another name with ${rename}`,
+    );
+  return new KvError(
+    'KV_RESTORE_REFUSED',
+    `${problem}: restore these keys with ${rename}, check them, and copy them back`,
+    { hints: [`kv export -n NAME | kv import - -n ${target}`] },
+  );
+}
+
+/** An empty result is most likely a typing mistake. @throws KvError KV_USAGE */
+function refuseNoKeys({ namespaces }: Snapshot, { id, atMs, selection }: RestoreSource): void {
+  const isEmpty = namespaces.every(({ whole }) => whole.keys + whole.unreadable === 0);
+  if (selection === undefined || !isEmpty) return;
+  throw badUsage(
+    `backup ${id} has no unexpired key with that --prefix or --tag at ${new Date(atMs).toISOString()}: check them, -n and --at`,
+  );
 }
 
 function recordOf(state: RestoreState): RestoreChange | undefined {

@@ -137,6 +137,8 @@ export interface RestoreSource {
   readonly atMs: number;
   /** A name occurs twice if the namespace was recreated. `read` returns at most one of them. */
   readonly namespaces: readonly Namespace[];
+  /** Names the choice of keys. Undefined for all. */
+  readonly selection?: string | undefined;
   /**
    * The part of the restore that this process does. A small backup gets fewer jobs than requested.
    */

@@ -60,7 +60,8 @@ function impliedTag({ tag, prefix, from, to }: ScanFilter): Uint8Array {
   );
 }
 
-function withoutBraces(tag: Uint8Array): Uint8Array {
+/** Accepts `{tag}` for `tag`. @throws KvError KV_USAGE */
+export function withoutBraces(tag: Uint8Array): Uint8Array {
   if (!tag.includes(CLOSE_BRACE)) return tag;
   const inner = hashTagOf(tag);
   if (inner?.length === tag.length - 2) return inner;

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { selectorOf, type KeySelection } from '../../core/backup/key-selection.js';
 import { unfinishedRestore } from '../../core/backup/restore-state.js';
 import type { NamespaceSnapshot, RestoreSource, Share } from '../../core/backup/snapshot.js';
 import { KvError } from '../../core/errors.js';
@@ -29,6 +30,8 @@ import { HoldKeeper } from './hold-keeper.js';
 import { RestoreFiles } from './restore-files.js';
 
 export interface BackupRequest extends BackupChoice, BackupAccess {
+  /** Undefined for all keys. */
+  readonly selection?: KeySelection | undefined;
   readonly tempDir: string;
   readonly share: Share;
   readonly dryRun: boolean;
@@ -108,11 +111,13 @@ async function openBackup(
   const share = { ...request.share, jobs: Math.min(jobs, piecesEach) };
   // A backup's own moment needs no history, and includes acknowledged writes with later versions.
   const earlierMs = atMs === chosen.upToMs ? undefined : atMs;
+  const selection = request.selection && digestOf(request.selection);
   const options = [
     `backup ${chosen.id}`,
     countOf(workers, 'worker'),
     `the moment ${timeText(atMs ?? chosen.upToMs)}`,
     `the namespaces ${namespaces.map(({ name }) => name).join()}`,
+    selection === undefined ? 'all keys' : `the choice ${selection} of --prefix and --tag`,
     without.length === 0 ? 'all nodes' : `--without ${[...new Set(without)].sort().join()}`,
     request.dryRun ? '--dry-run' : 'no --dry-run',
     `format ${WORK_FORMAT} and ${countOf(pieces, chosen.isStreamed ? 'streamed piece' : 'piece')}`,
@@ -122,9 +127,12 @@ async function openBackup(
     cluster: chosen.metadata.clusterName,
     atMs: atMs ?? chosen.upToMs,
     namespaces,
+    selection,
     share,
     warnings: [...choiceWarnings(all, found.chosen, request), ...losses],
-    fitsByNode: (atMs ?? request.namespaces[0] ?? obstacleOf(found.chosen.summary)) === undefined,
+    fitsByNode:
+      (atMs ?? selection ?? request.namespaces[0] ?? obstacleOf(found.chosen.summary)) ===
+      undefined,
     prepare: (target) => folder.join([...options, ...target]),
     hold: holding(found, request, keeper),
     read: async ({ nowMs, onProgress, wait }) => {
@@ -134,7 +142,8 @@ async function openBackup(
         earlierMs === undefined
           ? { backup: chosen }
           : await logsAt({ backup: chosen, atMs: earlierMs, ...search, ...parts });
-      const readOptions = { namespaces, pieces, nowMs, folder, ...moment, ...parts };
+      const selects = request.selection && selectorOf(request.selection);
+      const readOptions = { namespaces, selects, pieces, nowMs, folder, ...moment, ...parts };
       const merged = await mergeLogs(readOptions);
       return { ...merged, namespaces: existing(merged.namespaces, chosen, request) };
     },
@@ -147,13 +156,13 @@ function holding(
   request: BackupRequest,
   keeper: HoldKeeper,
 ): RestoreSource['hold'] {
-  const { dir, atMs, namespaces, dryRun } = request;
+  const { dir, atMs, namespaces, selection, dryRun } = request;
   const coversEarlier = atMs !== undefined;
   // Retention deletes only scheduled backups, so the others' holds are worth no warning.
   const canExpire = (coversEarlier ? series : [chosen]).some(({ summary }) => summary.isScheduled);
   return async ({ as, onFailure, ...target }) => {
     const options = [chosen.id, atMs, namespaces.toSorted(), dryRun, target.clusterId, as];
-    const restore = createHash('sha256').update(JSON.stringify(options)).digest('hex').slice(0, 8);
+    const restore = digestOf(selection ? [...options, selection] : options).slice(0, 8);
     const hold = { backup: chosen.id, coversEarlier, restore, ...target };
     const { root } = await openTarget(dir, request);
     await keeper.take(root, hold, canExpire ? onFailure : () => undefined);
@@ -178,6 +187,10 @@ function seriesOf(
       );
     return { id, upToMs, cutMs, metadata, logs, isStreamed };
   });
+}
+
+function digestOf(value: unknown): string {
+  return createHash('sha256').update(JSON.stringify(value)).digest('hex').slice(0, 16);
 }
 
 function timeText(ms: number): string {
