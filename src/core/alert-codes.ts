@@ -241,6 +241,13 @@ export const ALERTS = {
     next: 'Check why it fails or is slow; a scheduled backup also needs a majority of the voters.',
     degrades: 'always',
   },
+  KV_BACKUP_HISTORY_GAP: {
+    means:
+      "A node has no room for the schedule's history, or found damage in it, so some moments may not be restorable.",
+    next: 'Back up more often, or enlarge the disk. The list of backups shows what can be restored.',
+    // Nothing can close a gap, and it stays until it has left the window.
+    degrades: 'never',
+  },
   KV_BACKUP_NODES_ABSENT: {
     means:
       'A backup leaves out some nodes: it has all quorum writes, but may lack writes at lower levels.',

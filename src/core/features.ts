@@ -11,6 +11,7 @@ export const FEATURES = {
   oneRound: { format: 12, title: 'serial writes in one round' },
   transactions: { format: 12, title: 'transactions across hash tags' },
   reverseScans: { format: 12, title: 'reverse scans' },
+  history: { format: 12, title: 'the history of backups' },
 } as const;
 
 /** The format to which `kv cluster upgrade --finish` raises a cluster. */

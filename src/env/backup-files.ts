@@ -32,6 +32,8 @@ export interface Transfer {
 export interface Retention {
   readonly keep: number;
   readonly kept: readonly string[];
+  /** So do the backups after this time, and each node's last one before it. */
+  readonly sinceMs?: number | undefined;
 }
 
 /** What a retention applies to in one directory. */

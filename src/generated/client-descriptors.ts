@@ -384,6 +384,17 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"every_ms","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"everyMs"},
             {"name":"offset_ms","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"offsetMs"},
             {"name":"keep","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"keep"},
+            {"name":"history_ms","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":0,"jsonName":"historyMs","proto3Optional":true},
+          ],
+          oneofDecl: [
+            {"name":"_history_ms"},
+          ],
+        },
+        {
+          name: "HistoryGap",
+          field: [
+            {"name":"from_ms","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"fromMs"},
+            {"name":"to_ms","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"toMs"},
           ],
         },
         {
@@ -2058,6 +2069,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"client_limit","number":77,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.ClientLimitReport","oneofIndex":32,"jsonName":"clientLimit","proto3Optional":true},
             {"name":"measured_rate","number":180,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.MeasuredRate","oneofIndex":33,"jsonName":"measuredRate","proto3Optional":true},
             {"name":"cleanups","number":181,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Cleanups","oneofIndex":34,"jsonName":"cleanups","proto3Optional":true},
+            {"name":"history_gap","number":190,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.HistoryGap","oneofIndex":35,"jsonName":"historyGap","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_clock_offset_ms"},
@@ -2095,6 +2107,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"_client_limit"},
             {"name":"_measured_rate"},
             {"name":"_cleanups"},
+            {"name":"_history_gap"},
           ],
         },
         {

@@ -110,7 +110,7 @@ export async function versionTimeOf(
 
 async function segmentsOf(parts: readonly BackupLog[]): Promise<ReadonlyMap<string, SegmentName>> {
   const known = new Map<string, SegmentName>();
-  for (const part of parts) for (const one of await part.segments()) known.set(idOf(one), one);
+  for (const part of parts) for (const one of await part.segments(true)) known.set(idOf(one), one);
   return known;
 }
 

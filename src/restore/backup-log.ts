@@ -16,8 +16,11 @@ export interface BackupLog {
   /** The number and the size of its segments. */
   readonly count: number;
   readonly bytes: number;
-  /** Lists them in ascending order. The lists of all nodes do not fit in memory. @throws KvError */
-  readonly segments: () => Promise<readonly SegmentName[]>;
+  /**
+   * Lists them in ascending order, on request with those that serve only earlier moments. The lists
+   * of all nodes do not fit in memory. @throws KvError
+   */
+  readonly segments: (withHistory?: boolean) => Promise<readonly SegmentName[]>;
   /** Names the file of any segment of this node, for messages. */
   readonly pathOf: (segment: SegmentName) => string;
   /** Reads exactly `length` bytes of it. @throws KvError */

@@ -2,9 +2,24 @@ import type { OnProgress } from '../core/backup/snapshot.js';
 import { badUsage, type KvError } from '../core/errors.js';
 import type { Namespace } from '../core/metadata/cluster-metadata.js';
 import { namesText } from '../stdx/wording.js';
-import { versionTimeOf, windowsOfLog, type HistoryOptions } from './backup-history.js';
+import {
+  versionTimeOf,
+  windowsOfLog,
+  type HistoryOptions,
+  type HistoryWindow,
+} from './backup-history.js';
 import type { BackupLogs, SegmentName } from './backup-log.js';
-import { neededNodes, ringChangeText, sameRingSinceMs, type RingSpan } from './ring-history.js';
+import { BackupOwners } from './backup-owners.js';
+import { joinedSpans, type Span } from './restorable-periods.js';
+import {
+  isWaiting,
+  mayBeginLate,
+  neededNodes,
+  ownersSinceMs,
+  ringChangeText,
+  sameRingSinceMs,
+  type RingSpan,
+} from './ring-history.js';
 import type { ReadParts } from './sort-logs.js';
 import type { TaskRunner } from './task-runner.js';
 import { damagedWork } from './work-folder.js';
@@ -21,8 +36,6 @@ interface MomentOptions {
   readonly hints: readonly string[];
   readonly timeText: (ms: number) => string;
 }
-
-type Span = readonly [fromMs: number, toMs: number];
 
 /** How many backups on each side of a refused moment are searched for covered windows. */
 const NEARBY_BACKUPS = 2;
@@ -47,14 +60,15 @@ export async function logsAt(
   });
   const atMs = Math.max(wallMs, ...times);
   const run = async (source: number): Promise<{ count: number; bytes: number } | null> => {
-    const windows = await windowsOfLog(backup.logs[source]!, searchOf(options, source, atMs));
+    const windows = await windowsOf(options, source, atMs);
     const segments = windows.find(({ fromMs, toMs }) => fromMs <= atMs && atMs <= toMs)?.segments;
     if (segments === undefined) return null;
     await runner.store(`segments-${source}`, segments);
     return { count: segments.length, bytes: segments.reduce((sum, one) => sum + one.bytes, 0) };
   };
   const sizes = await runner.runAllTasks({ name: 'history', tasks: backup.logs.length, run });
-  if (sizes.includes(null)) throw await refusal(options);
+  const lacking = backup.logs.filter((_, source) => sizes[source] === null);
+  if (lacking.length > 0) throw await refusal(options, wayOn(options, lacking));
   const logs = backup.logs.map((log, source) => ({
     ...log,
     ...sizes[source],
@@ -67,6 +81,25 @@ export async function logsAt(
   return { backup: { ...backup, logs }, atMs, crossesPlan };
 }
 
+async function windowsOf(
+  options: MomentOptions,
+  source: number,
+  sinceMs: number,
+): Promise<readonly HistoryWindow[]> {
+  const log = options.backup.logs[source]!;
+  if (isWaiting(options.backup, log.nodeId))
+    return [{ fromMs: 0, toMs: Infinity, segments: await log.segments() }];
+  return await windowsOfLog(log, searchOf(options, source, sinceMs));
+}
+
+/** Advises to leave out the logs that lack a moment, if the others have every quorum write. */
+function wayOn({ backup, namespaces }: MomentOptions, lacking: BackupLogs['logs']): string {
+  const logs = backup.logs.filter((log) => !lacking.includes(log));
+  const owners = new BackupOwners({ ...backup, logs });
+  if (namespaces.some((one) => owners.uncoveredShare(one) > 0)) return '';
+  return `; to restore it from the other replicas, add --without ${lacking.map(({ name }) => name).join()}`;
+}
+
 function searchOf(
   { series, backup, runner, onProgress }: MomentOptions,
   source: number,
@@ -74,9 +107,6 @@ function searchOf(
 ): HistoryOptions {
   const log = backup.logs[source]!;
   const tasks = runner.tasksOfWorker(backup.logs.length);
-  const logged = new Set(backup.logs.map(({ nodeId }) => nodeId));
-  const members = backup.metadata.members.filter(({ nodeId }) => logged.has(nodeId));
-  const oldest = members.reduce((a, b) => (b.joinedEpoch < a.joinedEpoch ? b : a));
   return {
     // A segment never returns to a log, so later backups add nothing, and retention may delete them.
     parts: series
@@ -85,7 +115,7 @@ function searchOf(
     // Versions come from clients' clocks, and the times in a log from the node's.
     skewMs: backup.metadata.settings.clockSkewMaxMs,
     sinceMs,
-    mayBeginLate: log.nodeId !== oldest.nodeId && sameRingSinceMs(series, backup) > 0,
+    mayBeginLate: mayBeginLate(series, backup, log.nodeId),
     onSegment: () => onProgress('searching', tasks.indexOf(source), tasks.length),
   };
 }
@@ -95,24 +125,15 @@ function spanOf({ series, backup, namespaces }: MomentOptions, atMs: number): Ri
   return { backup, earlier, namespaces };
 }
 
-/** The time from which a backup has the logs of enough owners. */
-function ownersSinceMs(options: MomentOptions): number {
-  const sinceMs = sameRingSinceMs(options.series, options.backup);
-  const span = spanOf(options, Infinity);
-  if (sinceMs === 0 || neededNodes({ ...span, earlier: undefined }).length === 0) return 0;
-  if (span.earlier === undefined || neededNodes(span).length > 0) return sinceMs;
-  return Math.min(sinceMs, span.earlier.upToMs);
-}
-
 /** Returns the moments that a backup covers together with the segments of the others. */
 async function spansOf(options: MomentOptions, sinceMs: number): Promise<readonly Span[]> {
-  const { backup, runner } = options;
+  const { series, backup, namespaces, runner } = options;
   const { id, upToMs, logs } = backup;
   const run = async (source: number): Promise<readonly Span[]> =>
-    (await windowsOfLog(logs[source]!, searchOf(options, source, sinceMs)))
+    (await windowsOf(options, source, sinceMs))
       .map(({ fromMs, toMs }) => [fromMs, Math.min(toMs, upToMs)] as const)
       .filter(isSpan);
-  let shared: readonly Span[] = [[ownersSinceMs(options), upToMs]];
+  let shared: readonly Span[] = [[ownersSinceMs(series, backup, namespaces), upToMs]];
   for (const own of await runner.runAllTasks({ name: `windows-${id}`, tasks: logs.length, run }))
     shared = shared
       .flatMap((a) => own.map((b) => [Math.max(a[0], b[0]), Math.min(a[1], b[1])] as const))
@@ -124,23 +145,18 @@ function isSpan([fromMs, toMs]: Span): boolean {
   return fromMs <= toMs && Number.isFinite(fromMs);
 }
 
-async function refusal(options: MomentOptions): Promise<KvError> {
+async function refusal(options: MomentOptions, advice = ''): Promise<KvError> {
   const { series, backup, atMs, hints, timeText: text } = options;
   const index = series.indexOf(backup);
   const first = Math.max(0, index - NEARBY_BACKUPS);
   const spans: Span[] = [];
   for (const nearby of series.slice(first, index + NEARBY_BACKUPS))
     spans.push(...(await spansOf({ ...options, backup: nearby }, series[first - 1]?.upToMs ?? 0)));
-  const windows: [fromMs: number, toMs: number][] = [];
-  for (const [fromMs, toMs] of spans.sort((a, b) => a[0] - b[0])) {
-    const last = windows.at(-1);
-    if (last !== undefined && fromMs <= last[1]) last[1] = Math.max(last[1], toMs);
-    else windows.push([fromMs, toMs]);
-  }
+  const windows = joinedSpans(spans);
   const listed = windows.map((window) => [...new Set(window)].map(text).join(' to ')).join(', ');
   const problem = atMs > backup.upToMs ? 'was taken before' : 'does not hold the full history of';
   return badUsage(
-    `--at: backup ${backup.id} ${problem} ${text(atMs)}${ringCause(options)}; the nearest backups cover ${listed}`,
+    `--at: backup ${backup.id} ${problem} ${text(atMs)}${ringCause(options)}; the nearest backups cover ${listed}${advice}`,
     { hints },
   );
 }

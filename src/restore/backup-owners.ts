@@ -7,6 +7,11 @@ import { distanceBetween, RING_SIZE } from '../core/ring/token.js';
 import { memoize } from '../stdx/memoize.js';
 import type { BackupLogs } from './backup-log.js';
 
+/** What a backup says about its ring, and whose logs it has. */
+export interface BackupRing extends Pick<BackupLogs, 'upToMs' | 'metadata'> {
+  readonly logs: readonly { readonly nodeId: NodeId }[];
+}
+
 /** The owners of a token, as indexes of their logs. */
 interface TokenOwners {
   /**
@@ -28,7 +33,7 @@ export class BackupOwners {
   /** By the index of the log. */
   readonly #ranks: readonly number[];
 
-  constructor({ metadata, logs }: BackupLogs) {
+  constructor({ metadata, logs }: BackupRing) {
     this.#view = clusterViewOf(metadata);
     this.#sources = new Map(logs.map(({ nodeId }, source) => [nodeId, source]));
     this.#dcs = new Map(metadata.members.map(({ nodeId, dc }) => [nodeId, dc]));

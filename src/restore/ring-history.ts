@@ -1,9 +1,8 @@
 import { LIMITS } from '../core/limits.js';
-import type { ClusterMetadata, Namespace } from '../core/metadata/cluster-metadata.js';
+import type { ClusterMetadata, Namespace, NodeId } from '../core/metadata/cluster-metadata.js';
 import { describePlanned } from '../core/rebalance/describe-plan.js';
 import { namesText } from '../stdx/wording.js';
-import type { BackupLogs } from './backup-log.js';
-import { BackupOwners } from './backup-owners.js';
+import { BackupOwners, type BackupRing } from './backup-owners.js';
 import { withoutPlan } from './by-node/restored-cluster.js';
 
 /*
@@ -13,7 +12,7 @@ import { withoutPlan } from './by-node/restored-cluster.js';
  */
 
 /** The time from which a backup's ring is known to have applied. */
-export function sameRingSinceMs(series: readonly BackupLogs[], { metadata }: BackupLogs): number {
+export function sameRingSinceMs(series: readonly BackupRing[], { metadata }: BackupRing): number {
   if (metadata.plan !== undefined) return Infinity;
   const ended = metadata.ended?.at(-1);
   if (ended === undefined) return 0;
@@ -21,10 +20,41 @@ export function sameRingSinceMs(series: readonly BackupLogs[], { metadata }: Bac
   return (first?.upToMs ?? Infinity) + LIMITS.hlcReserveMs;
 }
 
+/** Whether a node only waits to join. It owns nothing, so no moment needs its log. */
+export function isWaiting({ metadata }: BackupRing, nodeId: NodeId): boolean {
+  const isStaged = metadata.members.some((one) => one.nodeId === nodeId && one.state === 'joining');
+  return isStaged && metadata.plan === undefined;
+}
+
+/** Whether a node may have joined after a moment. A log that has lost nothing then covers it. */
+export function mayBeginLate(
+  series: readonly BackupRing[],
+  backup: BackupRing,
+  nodeId: NodeId,
+): boolean {
+  const logged = new Set(backup.logs.map((log) => log.nodeId));
+  const members = backup.metadata.members.filter((one) => logged.has(one.nodeId));
+  const oldest = members.reduce((a, b) => (b.joinedEpoch < a.joinedEpoch ? b : a));
+  return nodeId !== oldest.nodeId && sameRingSinceMs(series, backup) > 0;
+}
+
+/** The time from which a backup has the logs of enough owners. */
+export function ownersSinceMs(
+  series: readonly BackupRing[],
+  backup: BackupRing,
+  namespaces: readonly Namespace[],
+): number {
+  const sinceMs = sameRingSinceMs(series, backup);
+  const span = { backup, earlier: series[series.indexOf(backup) - 1], namespaces };
+  if (sinceMs === 0 || neededNodes({ ...span, earlier: undefined }).length === 0) return 0;
+  if (span.earlier === undefined || neededNodes(span).length > 0) return sinceMs;
+  return Math.min(sinceMs, span.earlier.upToMs);
+}
+
 export interface RingSpan {
-  readonly backup: BackupLogs;
+  readonly backup: BackupRing;
   /** The last backup before the moment, if there is one. */
-  readonly earlier: BackupLogs | undefined;
+  readonly earlier: BackupRing | undefined;
   readonly namespaces: readonly Namespace[];
 }
 
@@ -33,7 +63,9 @@ export function neededNodes({ backup, earlier, namespaces }: RingSpan): readonly
   const before = earlier?.metadata;
   const gone = before?.members.filter(({ state }) => state === 'removed') ?? [];
   const known = new Set([...gone, ...backup.logs].map(({ nodeId }) => nodeId));
-  const missing = backup.metadata.members.filter(({ nodeId }) => !known.has(nodeId));
+  const missing = backup.metadata.members.filter(
+    ({ nodeId }) => !known.has(nodeId) && !isWaiting(backup, nodeId),
+  );
   const names = missing.map(({ name }) => name);
   // No backup describes the ring between two plans.
   if (names.length === 0 || !before?.opened || plansSince(backup.metadata, before).length > 1)

@@ -52,6 +52,7 @@ export class PinnedSpaceWatch {
     return [
       ...this.#files,
       { kind: 'running-backup', path: '', bytes: heldBytes, sharedBytes: 0 },
+      { kind: 'history', path: '', bytes: engine.logUpkeep().history().bytes, sharedBytes: 0 },
       { kind: 'hints', path: '', bytes: hintBytes(), sharedBytes: 0 },
     ]
       .filter((one) => sizeOf(one) > 0)

@@ -2,11 +2,13 @@ import { isLockName } from '../../core/metadata/restart-lease.js';
 import { addedBytesOf } from '../../host/backup/added-bytes.js';
 import type { StoredBackup } from '../../host/backup/read-backups.js';
 import type { RestoreHold } from '../../host/backup/restore-holds.js';
+import type { PeriodRow } from '../../restore/io/list-periods.js';
 import { UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
 import { namesText } from '../../stdx/wording.js';
 import { timeText } from '../output/lines.js';
 import type { RenderOptions } from '../output/render-options.js';
+import { cleanText } from '../output/show-key.js';
 import { renderTable, type Column } from '../output/table.js';
 
 /** One backup in `kv backup list`. Sizes count the parts in the directory. */
@@ -63,6 +65,16 @@ export async function backupRows(backups: readonly StoredBackup[]): Promise<read
       heldBy: holds.length === 0 ? undefined : holds.map(holdRow),
       problem: problem?.message,
     };
+  });
+}
+
+export function periodLines(periods: readonly PeriodRow[]): readonly string[] {
+  if (periods.length === 0) return ['no period between the backups is known to be restorable'];
+  const hasSeveral = new Set(periods.map(({ clusterId }) => clusterId)).size > 1;
+  return periods.map(({ from, to, cluster, clusterId, namespaces }) => {
+    const of = hasSeveral ? ` of cluster ${cluster} (${clusterId})` : '';
+    const only = namespaces === undefined ? '' : `, only ${namesText(namespaces)}`;
+    return cleanText(`restorable: every moment${of} from ${from} to ${to}${only}`);
   });
 }
 

@@ -6,7 +6,7 @@ import {
   type BackupPartView,
   type ScheduleView,
 } from '../../core/backup/backup-views.js';
-import { formatDuration } from '../../stdx/duration.js';
+import { exactDuration, formatDuration } from '../../stdx/duration.js';
 import { formatElapsed } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
 import { countOf, namesText } from '../../stdx/wording.js';
@@ -108,6 +108,12 @@ export function absenceWarnings(
   return [{ code: 'KV_BACKUP_NODES_ABSENT', message }];
 }
 
+function undoLine({ historyMs }: ScheduleView['schedule']): string {
+  return historyMs === undefined
+    ? "  undo   only the backups' own times are certain; --history guarantees the moments between"
+    : `  undo   every moment of the last ${exactDuration(historyMs)}, up to the latest backup`;
+}
+
 /** Renders the schedule and its state. */
 export function scheduleLines(
   view: ScheduleView | undefined,
@@ -120,6 +126,7 @@ export function scheduleLines(
   return [
     `backups run every ${formatDuration(schedule.everyMs)}, keeping the newest ${schedule.keep}`,
     ...placeLines(schedule.order),
+    undoLine(schedule),
     `  state  ${overdue ? paint('warn', state) : state}`,
     ...(last === undefined ? [] : [`  last   ${last.id}, ${formatSize(last.bytes)}`]),
     ...(nextAtMs > nowMs ? [`  next   ${timeText(nextAtMs)}`] : []),

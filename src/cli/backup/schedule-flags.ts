@@ -18,6 +18,10 @@ export const SCHEDULE_FLAGS = {
     helpValue: 'COUNT',
     summary: `scheduled backups to keep [default: ${BACKUP_LIMITS.keep.default}]`,
   }),
+  history: durationFlag({
+    summary: 'guarantee that every moment of this time can be restored, such as 24h',
+  }),
+  'no-history': Flags.boolean({ summary: 'end that guarantee', exclusive: ['history'] }),
   ...SPEC_FLAGS,
   'no-copy': Flags.boolean({ summary: 'end the copies of --to', exclusive: ['to'] }),
   'all-namespaces': Flags.boolean({ summary: 'end the limit of -n', exclusive: ['namespace'] }),
@@ -28,9 +32,10 @@ type ScheduleFlags = Partial<Interfaces.InferredFlags<typeof SCHEDULE_FLAGS>>;
 
 /** Whether the arguments set a schedule. */
 export function setsSchedule(dir: string | undefined, flags: ScheduleFlags): boolean {
-  const { every, at, keep, to, namespace, rate, on } = flags;
-  const given = [dir, every, at, keep, to, namespace, rate, on];
-  return [...given, flags['no-copy'], flags['all-namespaces']].some((one) => one !== undefined);
+  const { every, at, keep, history, to, namespace, rate, on } = flags;
+  const given = [dir, every, at, keep, history, to, namespace, rate, on];
+  const ended = [flags['no-history'], flags['no-copy'], flags['all-namespaces']];
+  return [...given, ...ended].some((one) => one !== undefined);
 }
 
 /**
@@ -63,6 +68,7 @@ export function scheduleOf(
     everyMs,
     offsetMs: (flags.at ?? former?.offsetMs ?? 0) % everyMs,
     keep: flags.keep ?? former?.keep ?? BACKUP_LIMITS.keep.default,
+    historyMs: flags['no-history'] === true ? undefined : (flags.history ?? former?.historyMs),
   };
   checkSchedule(schedule);
   if (former !== undefined && flags.keep === undefined) refuseLessTime(former, schedule);

@@ -40,6 +40,7 @@ const COMMANDS: Partial<Record<ErrorCode | AlertCode, readonly string[]>> = {
   KV_REPAIR_ENDED: ['kv job list'],
   KV_BACKUP_FAILED: ['kv backup status'],
   KV_BACKUP_OVERDUE: ['kv backup status'],
+  KV_BACKUP_HISTORY_GAP: ['kv backup status', 'kv storage show'],
   KV_HINTS_PAUSED: ['kv hints list', 'kv help hints resume'],
   KV_HINTS_HELD: ['kv hints list', 'kv help hints resume'],
 };

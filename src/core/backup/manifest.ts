@@ -18,6 +18,7 @@ import {
   type Read,
 } from '../metadata/json-reader.js';
 import { decodeSnapshot, encodeSnapshot } from '../metadata/metadata-codec.js';
+import { readPartHistory, type PartHistory } from './history.js';
 import { decodeSegmentList, encodeSegmentList, type ListedSegment } from './segment-list.js';
 
 /** The version of the directory layout and the manifest. */
@@ -42,6 +43,8 @@ export interface PartSummary {
   readonly sealedAtMs: number;
   readonly segments: number;
   readonly bytes: number;
+  /** Absent before metadata format 12. */
+  readonly history?: PartHistory | undefined;
 }
 
 /** A member that has no part in a backup. */
@@ -77,7 +80,7 @@ export interface BackupSummary {
 export interface Manifest {
   readonly summary: BackupSummary;
   readonly nodeId: NodeId;
-  /** The node's whole log at the seal, oldest first. */
+  /** The node's whole log at the seal, and the collected segments that it has kept. Oldest first. */
   readonly segments: readonly BackupSegment[];
 }
 
@@ -325,7 +328,14 @@ const readSummary: Read<Omit<BackupSummary, 'metadata'>> = objectOf({
   isScheduled: flag,
   namespaces: listOf(text),
   parts: listOf(
-    objectOf({ nodeId: text, name: text, sealedAtMs: count, segments: count, bytes: count }),
+    objectOf({
+      nodeId: text,
+      name: text,
+      sealedAtMs: count,
+      segments: count,
+      bytes: count,
+      history: optional(readPartHistory),
+    }),
   ),
   absent: readAbsentNodes,
 });

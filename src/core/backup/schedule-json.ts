@@ -3,6 +3,7 @@ import {
   kindsOf,
   listOf,
   objectOf,
+  optional,
   orUndefined,
   text,
   type Read,
@@ -15,6 +16,7 @@ const readSchedule: Read<BackupSchedule> = objectOf({
   everyMs: count,
   offsetMs: count,
   keep: count,
+  historyMs: optional(count),
 });
 
 const readLast: Read<LastBackup> = objectOf({ id: text, upToMs: count, bytes: count });

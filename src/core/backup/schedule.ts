@@ -5,6 +5,8 @@ import { BACKUP_LIMITS, checkBackupSpec, type BackupSpec } from './backup-spec.j
 
 const RETRY = { baseMs: 60_000, maxMs: 3_600_000 };
 const MIN_GRACE_MS = 120_000;
+/** A backup's logs are sealed after its time, and the history that follows it begins only then. */
+export const HISTORY_SLACK_MS = 60_000;
 
 export interface BackupSchedule {
   readonly order: BackupSpec;
@@ -13,6 +15,8 @@ export interface BackupSchedule {
   readonly offsetMs: number;
   /** The number of scheduled backups to keep. */
   readonly keep: number;
+  /** Every moment of this time before the latest backup can be restored. It may keep more backups. */
+  readonly historyMs?: number | undefined;
 }
 
 /** The backup schedule and its runs, as the metadata holds them. */
@@ -83,7 +87,8 @@ export function changeSchedule(
 }
 
 /** @throws KvError KV_USAGE */
-export function checkSchedule({ order, everyMs, offsetMs, keep }: BackupSchedule): void {
+export function checkSchedule(schedule: BackupSchedule): void {
+  const { order, everyMs, offsetMs, keep, historyMs } = schedule;
   checkBackupSpec(order);
   const { min, max } = BACKUP_LIMITS.everyMs;
   if (!Number.isInteger(everyMs) || everyMs < min || everyMs > max)
@@ -91,6 +96,18 @@ export function checkSchedule({ order, everyMs, offsetMs, keep }: BackupSchedule
   if (offsetMs >= everyMs) throw badUsage('the offset must be shorter than the interval');
   if (keep < 1 || keep > BACKUP_LIMITS.keep.max)
     throw badUsage(`--keep must be 1 to ${BACKUP_LIMITS.keep.max}`);
+  if (historyMs !== undefined && !(Number.isSafeInteger(historyMs) && historyMs >= min))
+    throw badUsage(`--history must be at least ${formatDuration(min)}`);
+  if ((historyMs ?? 0) > BACKUP_LIMITS.keep.max * everyMs)
+    throw badUsage(
+      `--history may span at most ${BACKUP_LIMITS.keep.max} backups: shorten it, or use a longer --every`,
+    );
+}
+
+/** Returns about how many backups retention keeps. A history begins after its oldest backup. */
+export function backupsKept({ keep, everyMs, historyMs }: BackupSchedule): number {
+  if (historyMs === undefined) return keep;
+  return Math.max(keep, Math.ceil((historyMs + HISTORY_SLACK_MS) / everyMs) + 1);
 }
 
 /** Returns the first scheduled time after `nowMs`. Missed runs are not made up. */
@@ -100,7 +117,7 @@ export function dueAfter({ everyMs, offsetMs }: BackupSchedule, nowMs: number): 
 
 /**
  * Returns when a new schedule's first backup is due. A change of its times, rate or retention starts
- * no extra backup, because that would push an older one out.
+ * no extra backup, because that would push an older one out. A history begins with a backup.
  */
 export function firstDueMs(
   state: ScheduleState | undefined,
@@ -110,6 +127,7 @@ export function firstDueMs(
   const targetOf = ({ order: { dir, to, namespaces } }: BackupSchedule): string =>
     JSON.stringify([dir, to, namespaces]);
   if (state?.last === undefined || state.dueMs <= nowMs) return nowMs;
+  if (state.schedule.historyMs === undefined && schedule.historyMs !== undefined) return nowMs;
   if (targetOf(state.schedule) !== targetOf(schedule)) return nowMs;
   return Math.max(nowMs, dueAfter(schedule, state.last.upToMs));
 }
@@ -125,6 +143,10 @@ export function isOverdue({ schedule, dueMs }: ScheduleState, nowMs: number): bo
   return nowMs - dueMs > Math.max(schedule.everyMs / 2, MIN_GRACE_MS);
 }
 
+function historyText({ historyMs }: BackupSchedule): string {
+  return historyMs === undefined ? '' : ` and a history of ${formatDuration(historyMs)}`;
+}
+
 /** Describes a change for the event log. */
 export function describeBackupChange(
   change: BackupChange,
@@ -134,7 +156,7 @@ export function describeBackupChange(
     case 'schedule-backups':
       return change.schedule === undefined
         ? 'scheduled backups are off'
-        : `backups are scheduled every ${formatDuration(change.schedule.everyMs)}, keeping ${change.schedule.keep}`;
+        : `backups are scheduled every ${formatDuration(change.schedule.everyMs)}, keeping ${change.schedule.keep}${historyText(change.schedule)}`;
     case 'begin-backup':
       return `${nameOf(change.nodeId)} starts the scheduled backup ${change.id}`;
     case 'finish-backup':

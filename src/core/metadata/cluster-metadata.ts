@@ -175,6 +175,10 @@ export interface ClusterMetadata {
   readonly security?: SecurityState | undefined;
   /** Absent unless backups are scheduled. */
   readonly backup?: ScheduleState | undefined;
+  /** The latest namespaces that were dropped while the schedule had a history, oldest first. */
+  readonly dropped?:
+    | readonly { readonly namespace: Namespace; readonly droppedAtMs: number }[]
+    | undefined;
 }
 
 /** An epoch decided by the surviving nodes instead of the previous epoch's voters. */

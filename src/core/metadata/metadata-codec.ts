@@ -217,6 +217,15 @@ const readMember: Read<Member> = objectOf({
   formerName: optional(text),
 });
 
+const readNamespace = objectOf({
+  id: count,
+  ...NAMESPACE_SPEC,
+  isDerived: optional(flag),
+  restore: optional(readRestore),
+  cancelledRestoreMs: optional(count),
+  feed: optional(readFeed),
+});
+
 const readState: Read<ClusterMetadata> = objectOf({
   epoch: count,
   clusterId: text,
@@ -226,16 +235,7 @@ const readState: Read<ClusterMetadata> = objectOf({
   voters: listOf(text),
   opened: flag,
   settings: readSettings,
-  namespaces: listOf(
-    objectOf({
-      id: count,
-      ...NAMESPACE_SPEC,
-      isDerived: optional(flag),
-      restore: optional(readRestore),
-      cancelledRestoreMs: optional(count),
-      feed: optional(readFeed),
-    }),
-  ),
+  namespaces: listOf(readNamespace),
   placementEpoch: count,
   staged: optional(listOf(readPlannedChange)),
   plan: optional(readPlan),
@@ -246,5 +246,6 @@ const readState: Read<ClusterMetadata> = objectOf({
   healing: optional(objectOf({ afterMs: count, spared: listOf(text) })),
   initialNodes: optional(count),
   backup: optional(readScheduleState),
+  dropped: optional(listOf(objectOf({ namespace: readNamespace, droppedAtMs: count }))),
   security: optional(readSecurity),
 });

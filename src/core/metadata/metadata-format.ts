@@ -65,6 +65,7 @@ const SINCE = {
   bucketSchedule: 8,
   derivedReplication: 8,
   earlyPurge: 11,
+  history: 12,
 } as const;
 
 /**
@@ -75,6 +76,8 @@ const SINCE = {
 export function formatOf(change: MetadataChange): number {
   if ('settings' in change && change.settings.finishedFormat !== undefined)
     return change.settings.finishedFormat;
+  if (change.kind === 'schedule-backups' && change.schedule?.historyMs !== undefined)
+    return SINCE.history;
   if ('settings' in change && change.settings.earlyPurgeSinceMs !== undefined)
     return SINCE.earlyPurge;
   if (change.kind === 'create-namespace') {

@@ -1,4 +1,5 @@
 import { unreachable } from '../../stdx/unreachable.js';
+import { noteDropped } from '../backup/history.js';
 import { changeSchedule } from '../backup/schedule.js';
 import { BACKUP_KINDS } from '../backup/schedule-json.js';
 import { KvError } from '../errors.js';
@@ -125,7 +126,8 @@ function nextState(state: ClusterMetadata | undefined, entry: MetadataEntry): Cl
     ? { ...state, security: changeSecurity(state, change) }
     : applyChange(state, change);
   const next = followFeeds(state, { ...restoreNames(changed), epoch, minFormat });
-  return entry.atMs === undefined ? next : revokeRemoved(state, next, entry.atMs);
+  if (entry.atMs === undefined) return next;
+  return noteDropped(state, revokeRemoved(state, next, entry.atMs), entry.atMs);
 }
 
 function applyChange(

@@ -1,3 +1,4 @@
+import type { HistoryGap } from '../backup/history.js';
 import type { HotKeyReport } from '../hot/hot-views.js';
 import type { ErrorCount } from '../latency/failures.js';
 import type { SlownessReport } from '../latency/latency-views.js';
@@ -149,6 +150,8 @@ export interface NodeReport extends RepairReport {
   readonly security?: SecurityReport | undefined;
   /** Why audit records are late or lost. */
   readonly auditProblem?: string | undefined;
+  /** Present while the window of the backups' history has moments that the node may lack. */
+  readonly historyGap?: HistoryGap | undefined;
   /** True if the node is not ready because its disk has stalled. */
   readonly diskStalled?: boolean | undefined;
   /** True if the node serves, but is still too busy after its start to stand in for a peer. */

@@ -4,6 +4,7 @@ import { formatSize } from '../../stdx/size.js';
 export const PINNED_KINDS = {
   backup: 'backups',
   'running-backup': 'a running backup',
+  history: 'history for the next backup',
   hints: 'hints',
   audit: 'audit files',
   salvage: 'salvaged files',

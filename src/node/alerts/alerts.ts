@@ -30,7 +30,7 @@ import type { Steps } from '../../stdx/steps.js';
 import { countOf, namesText } from '../../stdx/wording.js';
 import { changesText } from '../../wording/plan-text.js';
 import { lostForGoodText, recoveryText, TRUST_COPY } from '../../wording/recovery-text.js';
-import { backupAlerts } from '../backup/schedule-status.js';
+import { backupAlerts, historyAlerts } from '../backup/schedule-status.js';
 import { recoveredUserAlerts } from '../changes/user-admin.js';
 import { hotKeyAlerts } from '../hot/hot-key-alerts.js';
 import type { OtherNode } from '../identity/other-clusters.js';
@@ -130,6 +130,7 @@ function reportAlerts(context: ViewContext, node: NodeView): AlertView[] {
     ...recoveryAlerts(context, report),
     ...damageAlerts(report),
     ...auditAlerts(report),
+    ...historyAlerts(report),
     ...clientAlerts(report),
   ];
 }

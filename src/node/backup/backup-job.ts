@@ -264,8 +264,8 @@ export class BackupJob {
       isScheduled,
       namespaces: this.#namespaces.map(({ name }) => name),
       parts: [...this.#participants.values()].map(({ node, reply }) => {
-        const { sealedAtMs, segments, bytes } = reply;
-        return { sealedAtMs, segments, bytes, ...node };
+        const { sealedAtMs, segments, bytes, history } = reply;
+        return { sealedAtMs, segments, bytes, history, ...node };
       }),
       absent: [...this.#absent],
       metadata,

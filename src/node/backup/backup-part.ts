@@ -21,6 +21,7 @@ import { asError } from '../../stdx/as-error.js';
 import { utf8Encode } from '../../stdx/bytes.js';
 import type { Cut, CutBarrier } from '../serial/cut-barrier.js';
 import type { ContextParts, MetadataService } from '../services.js';
+import type { HistoryKeeper } from './history-keeper.js';
 import { ownBackups } from './own-backups.js';
 import {
   isLoss,
@@ -51,6 +52,7 @@ export interface PartEnv extends ContextParts<'ownId' | 'log'>, PacerEnv, CutEnv
   readonly audit?: NodeEnv['audit'];
   readonly files: BackupFiles;
   readonly records: PartRecordFile;
+  readonly history: Pick<HistoryKeeper, 'describe' | 'saved'>;
   readonly metadata: Pick<MetadataService, 'current'>;
   readonly metadataLog: () => MetadataLog;
   readonly onLogDamage: (segment: number) => void;
@@ -181,7 +183,8 @@ export class BackupPart {
       if (round <= this.#round || this.#stage !== 'prepared') return;
       this.#round = round;
       await this.#hold?.release();
-      const { segments } = (this.#hold = await seal(this.#pending));
+      const sealed = (this.#hold = await seal(this.#pending));
+      const { segments } = sealed;
       if (this.#pending?.isWhole === false)
         this.#progress.unfit =
           'could not keep the values that changed as the backup began, because its disk is full or damaged';
@@ -191,6 +194,7 @@ export class BackupPart {
       if ((metadata?.placementEpoch ?? 0) > placementEpoch)
         throw new KvError('KV_EPOCH_CHANGED', 'the ring changed as the backup began; try again');
       this.#progress.sealedAtMs = clock.wallMs();
+      this.#progress.history = this.#env.history.describe(sealed);
       this.#progress.segments = segments.length;
       this.#progress.bytes = segments.reduce((sum, { bytes }) => sum + bytes, 0);
     });
@@ -251,9 +255,11 @@ export class BackupPart {
   }
 
   prune(retention: Retention, keptFromMs: readonly number[] = []): Promise<void> {
-    const { files, audit, metadata } = this.#env;
+    const { files, audit, metadata, history } = this.#env;
     return this.#queueStep(async () => {
       if (this.#absent === undefined) throw badUsage('the backup is not finished');
+      // Only now is the backup on record, so that nobody can abort it any more.
+      if (this.#progress.history !== undefined) await history.saved(this.#progress.history);
       const members = metadata.current()?.metadata.members ?? [];
       const departed = members.filter(({ state }) => state === 'removed');
       const found: number[] = [];

@@ -1,6 +1,7 @@
 import type { BackupSpec } from '../../core/backup/backup-spec.js';
 import {
   dueAfter,
+  HISTORY_SLACK_MS,
   nextAttemptMs,
   type BackupChange,
   type ScheduleState,
@@ -165,11 +166,12 @@ export class BackupScheduler {
     const state = await this.#end(id, { kind: 'finish-backup', last, dueMs });
     if (state?.last?.id === id) {
       // The backups that follow plans must not shorten the time that the others cover.
-      const { keep, everyMs } = state.schedule;
+      const { keep, everyMs, historyMs } = state.schedule;
       const extra = planEnds(this.#env.metadataLog()).filter(
         ({ atMs }) => atMs > upToMs - keep * everyMs,
       );
-      await job.prune({ keep: keep + extra.length, kept: state.kept });
+      const sinceMs = historyMs && Math.max(0, Math.floor(upToMs) - historyMs - HISTORY_SLACK_MS);
+      await job.prune({ keep: keep + extra.length, kept: state.kept, sinceMs });
     }
   }
 

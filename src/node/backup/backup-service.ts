@@ -2,6 +2,7 @@ import { checkBackupSpec, type BackupSpec } from '../../core/backup/backup-spec.
 import type { BackupResult, BackupCall, BackupJobView } from '../../core/backup/backup-views.js';
 import { checkSchedule, firstDueMs, type BackupSchedule } from '../../core/backup/schedule.js';
 import { KvError } from '../../core/errors.js';
+import { isAvailable, waitsForFinish } from '../../core/features.js';
 import { canonicalJson } from '../../core/metadata/canonical-json.js';
 import type { Member } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
@@ -18,6 +19,7 @@ import { BackupJob, type JobEnv, type JobSpec } from './backup-job.js';
 import type { BackupPart, CutEnv } from './backup-part.js';
 import { BackupScheduler, type SchedulerEnv } from './backup-scheduler.js';
 import { pollParts, type NamedNode } from './backup-standing.js';
+import { HistoryKeeper, type KeeperEnv } from './history-keeper.js';
 import {
   decodePartReply,
   decodePartRequest,
@@ -47,6 +49,7 @@ export interface BackupEnv
   extends
     NodeContext,
     Pick<PartServerEnv, 'files' | 'onLogDamage' | 'unfit' | 'persistedHold' | 'metadataLog'>,
+    Pick<KeeperEnv, 'history' | 'isWhole'>,
     CutEnv {
   readonly settle: JobEnv['settle'];
   readonly refusal: SchedulerEnv['refusal'];
@@ -55,6 +58,7 @@ export interface BackupEnv
 
 /** Serves backup calls from clients and backup steps from peers. */
 export class BackupService {
+  readonly history: HistoryKeeper;
   readonly #env: BackupEnv & JobEnv;
   readonly #records: PartRecordFile;
   readonly #parts: PartServer;
@@ -73,8 +77,10 @@ export class BackupService {
       call: (node, request) => this.#send(node, request),
     };
     const tasks = (this.#tasks = new TaskGroup(env.clock));
+    const history = (this.history = new HistoryKeeper({ ...env, tasks }));
     this.#parts = new PartServer({
       ...this.#env,
+      history,
       tasks,
       records,
       isDriving: () => this.#jobOf(undefined)?.isRunning === true,
@@ -91,7 +97,8 @@ export class BackupService {
   }
 
   start(): void {
-    this.#started = this.#parts.start().then((note) => {
+    this.#started = this.history.start().then(async () => {
+      const note = await this.#parts.start();
       if (note !== undefined && !this.#tasks.isStopping()) this.#beginAgain(note);
       this.#scheduler.start();
     });
@@ -165,6 +172,8 @@ export class BackupService {
         // Repeating a command must not start a backup, nor hide that one is overdue.
         if (canonicalJson({ schedule }) === canonicalJson({ schedule: metadata.backup?.schedule }))
           return undefined;
+        if (schedule?.historyMs !== undefined && !isAvailable(metadata.settings, 'history'))
+          throw waitsForFinish('--history');
         for (const name of schedule?.order.namespaces ?? [])
           namespaceNamed(metadata.namespaces, name);
         const nowMs = this.#env.clock.wallMs();

@@ -1,5 +1,6 @@
 import { checkBackupSpec, readBackupSpec, type BackupSpec } from '../../core/backup/backup-spec.js';
 import type { PartProgress } from '../../core/backup/backup-views.js';
+import { readPartHistory, type PartHistory } from '../../core/backup/history.js';
 import { isBackupId, readAbsentNodes, type AbsentNode } from '../../core/backup/manifest.js';
 import { badUsage, KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
@@ -71,6 +72,7 @@ export interface PartReply extends PartProgress {
   readonly sealedAtMs: number;
   readonly segments: number;
   readonly bytes: number;
+  readonly history?: PartHistory | undefined;
   readonly isStored: boolean;
   /** Set by pruning: for each directory, the time before which backups have expired. */
   readonly keptFromMs?: readonly number[] | undefined;
@@ -143,7 +145,7 @@ function readStep(reader: JsonReader, id: string): PartRequest {
     case 'store':
       return { id, step, outline: reader.field('outline').text(LIMITS.peerReceiveBytes) };
     case 'prune': {
-      const retention = objectOf({ keep: count, kept: listOf(text) });
+      const retention = objectOf({ keep: count, kept: listOf(text), sinceMs: orUndefined(count) });
       return { id, step, ...reader.pick({ retention, keptFromMs: orUndefined(counts) }) };
     }
     case 'commit':
@@ -169,6 +171,7 @@ export function readPartReply(reader: JsonReader): PartReply {
     linkedBytes: count,
     copiedBytes: count,
     reusedBytes: count,
+    history: orUndefined(readPartHistory),
     isStored: flag,
     keptFromMs: orUndefined(counts),
     state: orUndefined(readState),

@@ -2,9 +2,11 @@ import type { LatestSchedule, ScheduleView } from '../../core/backup/backup-view
 import { isOverdue, nextAttemptMs, type ScheduleState } from '../../core/backup/schedule.js';
 import type { ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
 import type { MetadataLog } from '../../core/metadata/metadata-log.js';
+import type { NodeReport } from '../../core/views/node-views.js';
 import type { AlertView } from '../../core/views/status-views.js';
 import type { NodeEnv } from '../../env/env.js';
 import { formatElapsed } from '../../stdx/figures.js';
+import { formatUtc } from '../../stdx/utc-time.js';
 
 /** Returns undefined if no backups are scheduled. */
 export function scheduleView(
@@ -45,6 +47,15 @@ export function backupAlerts({ backup }: ClusterMetadata, nowMs: number): readon
   return [{ code: 'KV_BACKUP_FAILED', message: `the scheduled backup failed${why}`, ...alert }];
 }
 
+/** Alerts on the moments of the guaranteed history that a node may lack. */
+export function historyAlerts({ name, historyGap }: NodeReport): readonly AlertView[] {
+  if (historyGap === undefined) return [];
+  const [from, to] = [historyGap.fromMs, historyGap.toMs].map(formatUtc);
+  const message = `the backups may lack its history from ${from} to ${to}: it gave up log segments, for lack of disk space or because of damage`;
+  const hints = [`kv storage show --node ${name}`, 'kv backup status'];
+  return [{ severity: 'warn', code: 'KV_BACKUP_HISTORY_GAP', node: name, message, hints }];
+}
+
 /** Registers the schedule's gauges, which are 0 without a schedule. */
 export function registerScheduleMetrics(
   { metrics, clock }: Pick<NodeEnv, 'metrics' | 'clock'>,
@@ -60,6 +71,11 @@ export function registerScheduleMetrics(
     'kv_backup_interval_seconds',
     'Time between scheduled backups.',
     ({ schedule }) => schedule.everyMs / 1000,
+  );
+  gauge(
+    'kv_backup_history_seconds',
+    'Time before the last scheduled backup in which every moment can be restored.',
+    ({ schedule }) => (schedule.historyMs ?? 0) / 1000,
   );
   gauge(
     'kv_backup_last_success_timestamp_seconds',

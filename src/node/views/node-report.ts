@@ -60,6 +60,7 @@ export interface ReportParts extends ContextParts<
   readonly hot: { report(): NodeReport['hotKey'] };
   readonly slowness: { report(): NodeReport['slowness'] };
   readonly jobs: () => NodeReport['jobs'];
+  readonly historyGap?: () => NodeReport['historyGap'];
   readonly pinned: () => NodeReport['pinned'];
   /** The last measured free space, and the error if the disk is too full for writes. */
   readonly reserve: {
@@ -71,13 +72,12 @@ export interface ReportParts extends ContextParts<
 
 /** Returns a builder of this node's report, with the liveness of the given nodes or of all. */
 export function reporter(parts: ReportParts): (listed?: readonly string[]) => NodeReport {
-  const startedMs = parts.clock.monotonicMs();
   const { clock, facts, metadata, liveness, readiness, store } = parts;
+  const startedMs = clock.monotonicMs();
   return (listed) => {
     const view = metadata.current();
     const notReady = readiness.notInUse();
     const hasSiblings = view?.metadata.namespaces.some(({ mode }) => mode === 'siblings') === true;
-    const plan = parts.plan();
     const cleanups = parts.cleanups.view();
     return {
       nodeId: parts.ownId,
@@ -122,11 +122,8 @@ export function reporter(parts: ReportParts): (listed?: readonly string[]) => No
       log: store.engine.logFigures(),
       security: parts.securityReport(),
       auditProblem: parts.audit?.problem(),
-      planReport: plan.report,
-      planWaitsFor: plan.waitsFor,
-      planStalledMs: plan.stalledMs,
-      measuredRate: plan.measuredRate,
-      healing: plan.healing,
+      historyGap: parts.historyGap?.(),
+      ...planFields(parts.plan()),
       claims: metadata.claims.report(),
       startedRack: parts.startedRack,
       redis: parts.redis?.(),
@@ -138,6 +135,19 @@ export function reporter(parts: ReportParts): (listed?: readonly string[]) => No
       ...parts.repairReport(),
       ...(hasSiblings ? { keysWithSiblings: store.keysWithSiblings() } : {}),
     };
+  };
+}
+
+function planFields(
+  plan: ReturnType<ReportParts['plan']>,
+): Pick<NodeReport, 'planReport' | 'planWaitsFor' | 'planStalledMs' | 'measuredRate' | 'healing'> {
+  const { report, waitsFor, stalledMs, measuredRate, healing } = plan;
+  return {
+    planReport: report,
+    planWaitsFor: waitsFor,
+    planStalledMs: stalledMs,
+    measuredRate,
+    healing,
   };
 }
 

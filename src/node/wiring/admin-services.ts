@@ -49,6 +49,7 @@ export function wireReport(
     owned: storage.owned,
     cleanups: storage.cleanups,
     pinned: () => storage.pinned.all(),
+    historyGap: () => late.services.backups?.history.gap(),
     jobs: () => {
       const rows = [
         ...(late.services.backups?.running() ?? []).map(backupJob),

@@ -9,7 +9,7 @@ import type { OpenedNode } from './open-node.js';
 import type { SerialServices } from './serial-services.js';
 
 interface BackupParts extends Pick<BackupEnv, 'forwarder' | 'metadataLog'> {
-  readonly recovery: Pick<Recovery, 'isOver'>;
+  readonly recovery: Pick<Recovery, 'isOver' | 'lostOnlyFrames'>;
   readonly serial: Pick<SerialServices, 'handover' | 'barrier'>;
 }
 
@@ -36,6 +36,8 @@ export function wireBackup(
     barrier: serial.barrier,
     onLogDamage: (segment) => upkeep.markDamaged(segment),
     persistedHold: () => upkeep.persistedHold(),
+    history: upkeep.history(),
+    isWhole: () => recovery.lostOnlyFrames() && upkeep.isRebuildable(),
     unfit: () => {
       if (node.readiness.notReady() !== undefined) return 'is not ready';
       if (!recovery.isOver()) return 'is recovering from data loss';

@@ -81,7 +81,9 @@ export function restoredCluster(
   choice: NewClusterChoice,
   id?: string,
 ): ClusterMetadata {
-  const { backup, maintenance, ended, initialNodes, ...old } = withoutPlan(summary.metadata);
+  const { backup, dropped, maintenance, ended, initialNodes, ...old } = withoutPlan(
+    summary.metadata,
+  );
   const { clusterName = old.clusterName, hasCertificate } = choice;
   const security =
     hasCertificate && stageOf(old) === 'off'

@@ -138,6 +138,10 @@ export function chooseNamespaces(
     );
   const previous = series.findLast(({ summary }) => summary.upToMs < (atMs ?? 0));
   const byId = new Map([previous ?? chosen, chosen].flatMap(offeredBy).map((one) => [one.id, one]));
+  for (const { namespace, droppedAtMs } of chosen.summary.metadata.dropped ?? [])
+    if (droppedAtMs < (atMs ?? Infinity)) byId.delete(namespace.id);
+    else if (scopeOf(chosen.summary).hasAllNamespaces && !isLockName(namespace.name))
+      byId.set(namespace.id, namespace);
   const names = new Set([...byId.values()].map(({ name }) => name));
   const unknown = wanted.find((name) => !names.has(name));
   if (unknown !== undefined)

@@ -20,7 +20,7 @@ export class RestoreFiles {
   #stream: { readonly path: string; readonly reader: ObjectReader; position: number } | undefined;
 
   logOf(part: StoredPart): BackupLog {
-    const { nodeId, name, segments: count, bytes } = part.node;
+    const { nodeId, name, segments, bytes, history } = part.node;
     const pathOf: BackupLog['pathOf'] = (segment) => segmentPath(part.folder.path, segment);
     const readInto = (segment: SegmentName, position: number, wanted: number | Uint8Array) => {
       const path = pathOf(segment);
@@ -31,14 +31,17 @@ export class RestoreFiles {
     return {
       nodeId,
       name,
-      count,
-      bytes,
+      count: segments - (history?.segments ?? 0),
+      bytes: bytes - (history?.bytes ?? 0),
       pathOf,
-      segments: () => readSegments(part).catch(blaming(name)),
+      segments: async (withHistory) => {
+        const all = await readSegments(part).catch(blaming(name));
+        return withHistory === true ? all : all.filter(({ isHistory }) => !isHistory);
+      },
       read: readInto,
       readInto,
-      checkSizes: async (segments) => {
-        for (const segment of segments) {
+      checkSizes: async (wanted) => {
+        for (const segment of wanted) {
           const path = pathOf(segment);
           const { size } = await stat(path).catch(unreadable(name, path));
           if (size < segment.bytes)
@@ -78,7 +81,7 @@ export class RestoreFiles {
     return {
       ...log,
       readInto: undefined,
-      segments: () => log.segments().catch(markOutage),
+      segments: (withHistory) => log.segments(withHistory).catch(markOutage),
       read: (...range) =>
         readNext(...range)
           .catch(blaming(log.name))

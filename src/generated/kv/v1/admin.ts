@@ -21,7 +21,7 @@ import {
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
 import { AuditRequest, AuditResponse, ChangeAuditRequest, ChangeAuditResponse } from "./audit.js";
-import { BackupRequest, BackupResponse, ScheduledBackups } from "./backup.js";
+import { BackupRequest, BackupResponse, HistoryGap, ScheduledBackups } from "./backup.js";
 import { HotKeyReport, HotRequest, HotResponse } from "./hot.js";
 import { Error } from "./kv.js";
 import { ErrorCounts, FailedAttempts, LatencyRequest, LatencyResponse, SlownessReport } from "./latency.js";
@@ -707,7 +707,11 @@ export interface NodeReport {
     | MeasuredRate
     | undefined;
   /** Present while the node gives space back. */
-  readonly cleanups?: Cleanups | undefined;
+  readonly cleanups?:
+    | Cleanups
+    | undefined;
+  /** Present while the window of the backups' history has moments that the node may lack. */
+  readonly historyGap?: HistoryGap | undefined;
 }
 
 /** The hints that a brief report does not list. */
@@ -719,7 +723,7 @@ export interface Unlisted {
 
 /** Space on a node's data disk that kv holds, but that deleting keys does not free. */
 export interface PinnedSpace {
-  /** backup, running-backup, hints, audit, salvage or ballast. Later releases may add kinds. */
+  /** backup, running-backup, history, hints, audit, salvage or ballast. Later releases may add kinds. */
   readonly kind: string;
   /** The file or directory on the node. Empty if there is no single one. */
   readonly path: string;
@@ -6006,6 +6010,7 @@ function createBaseNodeReport(): NodeReport {
     clientLimit: undefined,
     measuredRate: undefined,
     cleanups: undefined,
+    historyGap: undefined,
   };
 }
 
@@ -6199,6 +6204,9 @@ export const NodeReport: MessageFns<NodeReport> = {
     }
     if (message.cleanups !== undefined) {
       Cleanups.encode(message.cleanups, writer.uint32(1450).fork()).join();
+    }
+    if (message.historyGap !== undefined) {
+      HistoryGap.encode(message.historyGap, writer.uint32(1522).fork()).join();
     }
     return writer;
   },
@@ -6718,6 +6726,14 @@ export const NodeReport: MessageFns<NodeReport> = {
             }
 
             message.cleanups = Cleanups.decode(reader, reader.uint32());
+            continue;
+          }
+          case 190: {
+            if (tag !== 1522) {
+              break;
+            }
+
+            message.historyGap = HistoryGap.decode(reader, reader.uint32());
             continue;
           }
         }

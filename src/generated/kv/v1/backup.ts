@@ -87,6 +87,14 @@ export interface BackupSchedule {
   readonly offsetMs: number;
   /** The number of scheduled backups to keep. */
   readonly keep: number;
+  /** Every moment of this time before the latest backup can be restored. Absent for no guarantee. */
+  readonly historyMs?: number | undefined;
+}
+
+/** The moments, in Unix time, for which a node may have given up log segments. */
+export interface HistoryGap {
+  readonly fromMs: number;
+  readonly toMs: number;
 }
 
 export interface BackupJob {
@@ -524,7 +532,7 @@ export const BackupOrder: MessageFns<BackupOrder> = {
 };
 
 function createBaseBackupSchedule(): BackupSchedule {
-  return { order: undefined, everyMs: 0, offsetMs: 0, keep: 0 };
+  return { order: undefined, everyMs: 0, offsetMs: 0, keep: 0, historyMs: undefined };
 }
 
 export const BackupSchedule: MessageFns<BackupSchedule> = {
@@ -540,6 +548,9 @@ export const BackupSchedule: MessageFns<BackupSchedule> = {
     }
     if (message.keep !== 0) {
       writer.uint32(32).uint32(message.keep);
+    }
+    if (message.historyMs !== undefined) {
+      writer.uint32(40).uint64(message.historyMs);
     }
     return writer;
   },
@@ -587,6 +598,71 @@ export const BackupSchedule: MessageFns<BackupSchedule> = {
             }
 
             message.keep = reader.uint32();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.historyMs = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseHistoryGap(): HistoryGap {
+  return { fromMs: 0, toMs: 0 };
+}
+
+export const HistoryGap: MessageFns<HistoryGap> = {
+  encode(message: HistoryGap, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.fromMs !== 0) {
+      writer.uint32(9).double(message.fromMs);
+    }
+    if (message.toMs !== 0) {
+      writer.uint32(17).double(message.toMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): HistoryGap {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseHistoryGap() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 9) {
+              break;
+            }
+
+            message.fromMs = reader.double();
+            continue;
+          }
+          case 2: {
+            if (tag !== 17) {
+              break;
+            }
+
+            message.toMs = reader.double();
             continue;
           }
         }

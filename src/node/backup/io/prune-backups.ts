@@ -33,7 +33,7 @@ interface Site {
 
 /**
  * Deletes expired backups from a node's folders, one for each key, and from those of departed nodes. A
- * scheduled backup expires once `keep` newer ones hold all its namespaces, unless a restore needs it.
+ * scheduled backup expires once `keep` newer ones hold all its namespaces, unless a restore or the history needs it.
  * @throws KvError
  */
 export async function pruneBackups(
@@ -114,15 +114,17 @@ interface Rule {
 
 function ruleOf(
   scheduled: readonly ScheduledBackup[],
-  { keep, kept, holds = [] }: Retention & { readonly holds?: readonly RestoreHold[] },
+  { keep, kept, sinceMs, holds = [] }: Retention & { readonly holds?: readonly RestoreHold[] },
   scope: RetentionScope,
 ): Rule {
   const { namespaces, isOwn = () => true } = scope;
   const own = scheduled.filter((one) => one.isFinished && isOwn(one));
   const times = own.filter((one) => coversNamespaces(one, namespaces)).map(({ upToMs }) => upToMs);
   const keptFromMs = Math.max(scope.keptFromMs, times.sort((a, b) => b - a)[keep - 1] ?? 0);
+  // A node that has missed some runs needs an older part than the others do.
+  const historyFromMs = sinceMs === undefined ? Infinity : (times.find((ms) => ms <= sinceMs) ?? 0);
   const isExpired = (backup: ManifestHead): boolean =>
-    backup.upToMs < keptFromMs &&
+    backup.upToMs < Math.min(keptFromMs, historyFromMs) &&
     isOwn(backup) &&
     !kept.includes(backup.id) &&
     !holds.some((hold) => holdCovers(hold, backup.id)) &&

@@ -35,3 +35,11 @@ it('takes the default --keep only if there has never been a schedule', () => {
 it.each(['on', 'off'])('does not take %s for a new directory', (word) => {
   expect(() => scheduleOf(word, {}, { schedule })).toThrow(`use --${word}`);
 });
+
+it('keeps the history until --no-history, and refuses one of too many backups', () => {
+  const latest = { schedule: scheduleOf(undefined, { history: 48 * HOUR_MS }, { schedule }) };
+  expect(scheduleOf(undefined, { keep: 3 }, latest).historyMs).toBe(48 * HOUR_MS);
+  expect(scheduleOf(undefined, { 'no-history': true }, latest)).toEqual(schedule);
+  expect(() => scheduleOf(undefined, { every: 60_000, keep: 3 }, latest)).toThrow('at most 1000');
+  expect(() => scheduleOf(undefined, { history: 1_000 }, latest)).toThrow('at least 1m');
+});

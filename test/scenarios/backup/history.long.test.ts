@@ -1,0 +1,155 @@
+import { expect, it } from 'vitest';
+import { LIMITS } from '../../../src/core/limits.js';
+import { decodeSnapshot, encodeSnapshot } from '../../../src/core/metadata/metadata-codec.js';
+import type { AlertView } from '../../../src/core/views/status-views.js';
+import { readBackups } from '../../../src/host/backup/read-backups.js';
+import { BackupCluster, SPEC } from '../../support/backup/backup-cluster.js';
+import { EVERY_MS, HistoryCluster } from '../../support/backup/history-cluster.js';
+import { addNamespace, nowOf } from '../../support/restore/backup-dir.js';
+
+const HOUR_MS = 3_600_000;
+
+/** Checks that the list shows one period with all moments since a time, and that each is restored. */
+async function expectHistory(cluster: HistoryCluster, sinceMs: number): Promise<void> {
+  const moments = [...cluster.moments].filter(([atMs]) => atMs >= sinceMs);
+  for (const [atMs, value] of moments) expect(await cluster.balanceAt(atMs), value).toBe(value);
+  const [fromMs = NaN, toMs = NaN] = (await cluster.periods()).at(-1) ?? [];
+  expect(fromMs).toBeLessThanOrEqual(sinceMs);
+  expect(toMs).toBeGreaterThan(Math.max(...cluster.moments.keys()));
+  await cluster.balanceAt(fromMs);
+}
+
+/** Overwrites the balance twice amid the other team's traffic, and returns the moment in between. */
+async function mistake(cluster: HistoryCluster): Promise<number> {
+  const atMs = await cluster.overwrite();
+  await cluster.overwrite();
+  await cluster.churn();
+  return atMs;
+}
+
+async function gapAlerts(cluster: HistoryCluster): Promise<readonly AlertView[]> {
+  const { alerts } = await cluster.run(cluster.at('n1').node.admin.status());
+  return alerts.filter(({ code }) => code === 'KV_BACKUP_HISTORY_GAP');
+}
+
+it("without a history, another namespace's traffic ends the undo, and the list shows that", async () => {
+  const cluster = await HistoryCluster.with(undefined);
+  const atMs = await mistake(cluster);
+  await cluster.nextBackup();
+  await expect(cluster.balanceAt(atMs)).rejects.toThrow('does not hold the full history');
+  const periods = await cluster.periods();
+  expect(periods.filter(([fromMs, toMs]) => fromMs <= atMs && atMs <= toMs)).toEqual([]);
+  for (const [fromMs] of periods) await cluster.balanceAt(fromMs);
+});
+
+it('a balance is restored to a moment between two backups, whatever others wrote', async () => {
+  const cluster = await HistoryCluster.with(HOUR_MS);
+  const atMs = await mistake(cluster);
+  const kept = (): number | undefined =>
+    cluster.at('n2').metrics.value('kv_disk_pinned_bytes', { kind: 'history' });
+  const keptBytes = kept() ?? 0;
+  await cluster.nextBackup();
+  await expectHistory(cluster, atMs);
+  expect(kept()).toBeLessThan(keptBytes / 4);
+  expect(await gapAlerts(cluster)).toEqual([]);
+  const latest = await cluster.backups.content({ namespaces: ['bank'] });
+  expect(latest).toEqual({ 'bank/balance': '2' });
+});
+
+it('the history outlasts kills, a missed backup and retention', async () => {
+  const cluster = await HistoryCluster.with(EVERY_MS);
+  await mistake(cluster);
+  await cluster.nextBackup();
+  await mistake(cluster);
+  await cluster.lose('n3');
+  for (let missed = 0; missed < 2; missed++) await cluster.nextBackup();
+  await cluster.run(cluster.start('n3'));
+  const atMs = await mistake(cluster);
+  for (const name of ['n2', 'n3']) {
+    cluster.kill(name);
+    await cluster.run(cluster.start(name));
+  }
+  // After a crash, versions run ahead of the clock until it has reached the stored ceiling.
+  await cluster.scheduler.advance(LIMITS.hlcReserveMs);
+  await mistake(cluster);
+  await cluster.nextBackup();
+  await cluster.prune();
+  expect((await readBackups(cluster.backups.dir)).length).toBeLessThan(cluster.mount.ids().length);
+  await expectHistory(cluster, atMs);
+});
+
+it('a failed backup loses no history', async () => {
+  const cluster = await HistoryCluster.with(HOUR_MS);
+  const atMs = await mistake(cluster);
+  const { mount, backups } = cluster;
+  Object.assign(mount, { full: 'n2', dir: undefined });
+  await cluster.until(() => cluster.view('n1').metadata.backup?.failure !== undefined, HOUR_MS);
+  Object.assign(mount, { full: undefined, dir: backups });
+  await mistake(cluster);
+  await cluster.nextBackup();
+  await expectHistory(cluster, atMs);
+});
+
+it('a node that waits to join, its join and a departure do not shorten the history', async () => {
+  const cluster = await HistoryCluster.with(HOUR_MS);
+  const atMs = await mistake(cluster);
+  await cluster.scheduler.advance(20_000);
+  await cluster.join('n4');
+  await cluster.nextBackup();
+  await expectHistory(cluster, atMs);
+  for (const change of [{ action: 'commit' }, { action: 'leave', node: 'n2' }] as const) {
+    await mistake(cluster);
+    await cluster.change('n1', change, { checks: 'skip', commit: change.action === 'leave' });
+    await cluster.overwrite();
+    await cluster.planEnds();
+    await cluster.nextBackup();
+  }
+  await expectHistory(cluster, atMs);
+});
+
+it('a namespace that was created and dropped between two backups comes back', async () => {
+  const cluster = await HistoryCluster.with(HOUR_MS);
+  await addNamespace(cluster, 'brief');
+  await cluster.execute('n1', { kind: 'put', namespace: 'brief', key: 'k', value: 'v' });
+  const atMs = await cluster.overwrite();
+  const { namespaces } = cluster.at('n1').node.admin;
+  await cluster.run(namespaces.change({ action: 'drop', name: 'brief' }, 5_000));
+  const afterMs = await cluster.overwrite();
+  await cluster.churn();
+  await cluster.nextBackup();
+  const { metadata } = cluster.view('n1');
+  expect(decodeSnapshot(encodeSnapshot(metadata)).dropped).toEqual(metadata.dropped);
+  expect(await cluster.backups.content({ atMs })).toMatchObject({ 'brief/k': 'v' });
+  expect(await cluster.backups.content({ atMs: afterMs })).not.toHaveProperty(['brief/k']);
+});
+
+it('a full disk comes first, and an alert names the gap until it has left the window', async () => {
+  const cluster = await HistoryCluster.with(3 * EVERY_MS);
+  const atMs = await mistake(cluster);
+  const { disk } = cluster.machine('n2');
+  disk.setShortage('quota');
+  await cluster.scheduler.advance(10_000);
+  expect(cluster.at('n2').metrics.value('kv_disk_pinned_bytes', { kind: 'history' })).toBe(0);
+  disk.setShortage(undefined);
+  await cluster.scheduler.advance(1_000);
+  cluster.kill('n2');
+  await cluster.run(cluster.start('n2'));
+  await cluster.nextBackup();
+  const [alert] = await gapAlerts(cluster);
+  const [from = '', to = ''] = alert?.message.match(/\S+Z/g) ?? [];
+  expect(alert?.node).toBe('n2');
+  expect([Date.parse(from) < atMs, atMs < Date.parse(to)]).toEqual([true, true]);
+  expect((await cluster.periods()).some(([a, b]) => a <= atMs && atMs <= b)).toBe(false);
+  await expect(cluster.balanceAt(atMs)).rejects.toThrow('add --without n2');
+  expect(await cluster.balanceAt(atMs, ['n2'])).toBe(cluster.moments.get(atMs));
+  await cluster.scheduler.advance(Date.parse(to) + 3 * EVERY_MS + 1_000 - nowOf(cluster));
+  expect(await gapAlerts(cluster)).toEqual([]);
+});
+
+it('a history waits for the end of the upgrade', async () => {
+  const cluster = await BackupCluster.of(1);
+  const schedule = { order: SPEC, everyMs: EVERY_MS, offsetMs: 0, keep: 1, historyMs: HOUR_MS };
+  await expect(cluster.call('n1', { action: 'schedule', schedule })).rejects.toMatchObject({
+    reason: 'unfinished-upgrade',
+  });
+});
