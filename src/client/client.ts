@@ -3,7 +3,7 @@
 import type { AdminCalls } from '../core/admin-calls.js';
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
-import type { ClientRequest, ClientResult } from '../core/operations.js';
+import { transactionMs, type ClientRequest, type ClientResult } from '../core/operations.js';
 import type { RepairResult } from '../core/repair/repair-views.js';
 import type { DescribeView, EndpointCluster } from '../core/views/describe-views.js';
 import type { EventView, WatchTick } from '../core/views/event-views.js';
@@ -200,7 +200,9 @@ export class KvClient {
       hasId: typeof id === 'string',
       clock: defaults.clock,
       random: defaults.random,
-      timeoutMs: options.timeoutMs ?? this.#timeoutMs,
+      timeoutMs: (keys) =>
+        options.timeoutMs ??
+        this.#timeoutMs + transactionMs(snapshotRequest({ keys }, serial, defaults)),
       isLevelGiven: options.level !== undefined,
       get: (key) => this.#calls.step(() => this.get(key, serial)),
       snapshot: async (query, timeoutMs) => {

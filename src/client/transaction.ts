@@ -28,8 +28,8 @@ export interface TransactionParts {
   readonly hasId: boolean;
   readonly clock: Clock;
   readonly random: Random;
-  /** No new attempt starts after this time. */
-  readonly timeoutMs: number;
+  /** No new attempt starts after this time. The default grows with the keys that were read. */
+  readonly timeoutMs: (keys: readonly Uint8Array[]) => number;
   /** Whether the caller chose the level, so that an error may refer to it. */
   readonly isLevelGiven: boolean;
   readonly get: (key: Uint8Array) => Promise<GetResult>;
@@ -82,7 +82,7 @@ export async function runTransaction<T>(
   body: (scope: TransactionScope) => T | Promise<T>,
 ): Promise<T | undefined> {
   const { clock, random } = parts;
-  const deadlineMs = clock.monotonicMs() + parts.timeoutMs;
+  const startMs = clock.monotonicMs();
   const keys = new Map<string, Uint8Array>();
   let age: Version | undefined;
   const turnOf = (holdMs: number): SnapshotRequest['turn'] => {
@@ -98,7 +98,7 @@ export async function runTransaction<T>(
       return [...keys.values()];
     };
     const attempt: Attempt = new Attempt(parts, start, () =>
-      startOf(parts, { keys: keysRead(), turn: turnOf(0) }, parts.timeoutMs),
+      startOf(parts, { keys: keysRead(), turn: turnOf(0) }, parts.timeoutMs(keysRead())),
     );
     const end = await attempt.run(body);
     if (!(end instanceof KvError)) return end.result;
@@ -107,7 +107,7 @@ export async function runTransaction<T>(
     const boundMs = Math.min(DELAY_MAX_MS, DELAY_ATTEMPTS * (clock.monotonicMs() - beganMs));
     if (attempts > 1 && attempt.next === undefined)
       await pause(clock, 1 + (boundMs / attempts) * random.nextFloat());
-    const leftMs = deadlineMs - clock.monotonicMs();
+    const leftMs = startMs + parts.timeoutMs(keysRead()) - clock.monotonicMs();
     if (leftMs <= 0) throw timedOut(end, attempts);
     holdMs = Math.min(TURN_MAX_MS, Math.ceil(holdMs + TURN_MS + 2 * attempt.bodyMs));
     const turn = turnOf(attempt.hasWrites ? holdMs : 0);

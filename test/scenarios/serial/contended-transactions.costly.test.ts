@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import type { ScanOptions } from '../../../src/client/scan.js';
 import type { TransactionScope } from '../../../src/client/transaction.js';
+import { LIMITS } from '../../../src/core/limits.js';
 import { createNamespace, NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
 import { Deferred } from '../../../src/stdx/deferred.js';
 import { BootedCluster, withLittleUpkeep } from '../../support/cluster/booted-cluster.js';
@@ -187,4 +188,16 @@ it("a tag's scan is one snapshot beyond the size of a page, or says that it is n
   expect(await cluster.failure(pagesOf({ pageSize: 600, snapshot: true }))).toMatchObject({
     code: 'KV_VALUE_TOO_LARGE',
   });
+});
+
+it('a transaction that has read many partitions gets more than the default timeout', async () => {
+  const { cluster, kv, attemptsOf } = await threeNodes();
+  const keys = Array.from({ length: 300 }, (_, n) => `k${n}`);
+  const running = attemptsOf(async (t, attempt) => {
+    await Promise.all(keys.map((key) => t.get(key)));
+    if (attempt > 1) return;
+    await kv.put('k0', 'changed', WHERE);
+    await new Promise<void>((done) => void cluster.scheduler.after(LIMITS.clientTotalMs, done));
+  });
+  expect(await cluster.run(running)).toBe(2);
 });
