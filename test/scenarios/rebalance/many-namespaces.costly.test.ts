@@ -30,16 +30,20 @@ beforeEach(async () => {
     one.startOptions = { countsKeys: true, repairCycleMs: 365 * 24 * 3_600_000 };
     faultyLinks(loseHints, watching)(one);
   });
+  await create(NAMES);
+  await putInEach('k');
+});
+
+async function create(names: readonly string[]): Promise<void> {
   const { namespaces } = cluster.at('n1').node.admin;
   const defaults = { replication: undefined, defaultTtlMs: undefined };
-  for (const [at, name] of NAMES.entries()) {
+  for (const [at, name] of names.entries()) {
     const mode = MODES[at % MODES.length]!;
     const defaultLevel = mode === 'serial' ? mode : 'quorum';
     const namespace = { name, mode, defaultLevel, ...defaults } as const;
     await cluster.run(namespaces.change({ action: 'create', namespace }, 5_000));
   }
-  await putInEach('k');
-});
+}
 
 async function putInEach(key: string): Promise<void> {
   for (const { name, defaultLevel: level } of cluster.view('n1').metadata.namespaces)
@@ -75,6 +79,8 @@ it('a plan repairs a small namespace once for each set of old and next owners', 
     Math.max(...NAMES.map((name) => begun.filter((id) => id === idOf(name)).length));
   // The repair cycle may take its turn in a namespace meanwhile.
   const allowed = 3 + 1;
+  // A node merges only if it has more than 64 groups. With 33 namespaces, it has on every ring.
+  await create(Array.from({ length: 32 - NAMES.length }, (_, i) => `empty${i}`));
   await cluster.join('n4');
   begun = [];
   await cluster.change('n1', { action: 'commit' });
