@@ -448,3 +448,22 @@ it('a transaction says that it was contended, whichever node coordinates it', as
   for (const node of ['n1', 'n2', 'n3'])
     expect(await stage.call(transact(TRANSFER), node, 250)).toMatchObject({ code: 'KV_CONTENDED' });
 });
+
+it('a full ledger keeps further intents waiting, but not plain writes', async () => {
+  const stage = await wideCluster();
+  const value = 'v'.repeat(700_000);
+  const resume = new Deferred<void>();
+  // `busy` then decides, and `{t}` gets the intents.
+  for (let i = 0; i < 5; i++) await stage.call(transact([add('busy', 0), add(`x${i}`, 0)]));
+  stage.hooks.intercept = (step, _, run) =>
+    step.kind === 'resolve' ? resume.promise.then(run) : undefined;
+  const sent = [1, 2, 3].map((n) => stage.send(transact([add('busy', 1), put(`{t}${n}`, value)])));
+  await stage.wait(100);
+  expect(await stage.call(transact([put('{t}plain', '1')]))).toMatchObject({ kind: 'written' });
+  expect(await stage.read('busy')).toEqual(['2']);
+  resume.resolve();
+  expect(await stage.cluster.run(Promise.all(sent))).toMatchObject(
+    sent.map(() => ({ kind: 'written' })),
+  );
+  expect(await stage.read('busy', '{t}3')).toEqual(['3', value]);
+});
