@@ -26,10 +26,12 @@ export class CommitLists {
   readonly #context: OperationContext;
   /** One list for each namespace and epoch. The budget of the commit queue bounds them. */
   readonly #lists = new Map<NodeId, CommitList[]>();
+  readonly #waitMs: number;
   #timer: Timer | undefined;
 
-  constructor(context: OperationContext) {
+  constructor(context: OperationContext, waitMs: number) {
     this.#context = context;
+    this.#waitMs = waitMs;
   }
 
   add(nodeId: NodeId, { epoch, namespace }: ReplicaPlan, commit: ListedCommit): void {
@@ -44,7 +46,7 @@ export class CommitLists {
         sinceMs: this.#context.clock.monotonicMs(),
       });
     else if (list.commits.push(commit) === SERIAL_LIMITS.commitListLength) this.flushTo(nodeId);
-    this.#wakeIn(SERIAL_LIMITS.commitListMs);
+    this.#wakeIn(this.#waitMs);
   }
 
   flushTo(nodeId: NodeId): void {
@@ -68,7 +70,7 @@ export class CommitLists {
     const nowMs = this.#context.clock.monotonicMs();
     let nextMs = Infinity;
     for (const [nodeId, [oldest]] of this.#lists) {
-      const leftMs = (oldest?.sinceMs ?? -Infinity) + SERIAL_LIMITS.commitListMs - nowMs;
+      const leftMs = (oldest?.sinceMs ?? -Infinity) + this.#waitMs - nowMs;
       if (oldest === undefined) this.#lists.delete(nodeId);
       else if (leftMs < 1) this.flushTo(nodeId);
       else nextMs = Math.min(nextMs, leftMs);

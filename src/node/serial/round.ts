@@ -56,6 +56,8 @@ export interface ProposerParts extends ContextParts<'random' | 'meter' | 'peers'
   readonly counters: SerialMetrics;
   readonly commits: CommitQueue;
   readonly commitLists: CommitLists;
+  /** For decisions with a ledger. Their next step commits them, so no offer takes these along. */
+  readonly lateCommitLists: CommitLists;
   readonly contended: ContendedPartitions;
   readonly failedOwners: FailedOwners;
   /** Records the durable sequence of a peer's store. */
@@ -385,7 +387,7 @@ export class Round implements BallotVoters {
 
   /** Queues the commits. A replica that misses its commit gets hints. */
   #commit({ ballot, proposal }: OpenProposal): void {
-    const { commits, commitLists } = this.#parts;
+    const { commits, commitLists, lateCommitLists } = this.#parts;
     const { poll } = this;
     const { plan } = this.voters;
     const bytes = proposalBytes(proposal);
@@ -421,7 +423,10 @@ export class Round implements BallotVoters {
       } else {
         const done = (outcome: CommitOutcome): void =>
           outcome === 'missed' ? send(replica, whole) : end(replica, outcome === 'done');
-        commitLists.add(nodeId, plan, { partition: this.key, ballot, version, done });
+        // A late commit could not tell that a replica has missed this decision.
+        const isLate = proposal.ledger !== undefined && poll.hasVoted(replica);
+        const lists = isLate ? lateCommitLists : commitLists;
+        lists.add(nodeId, plan, { partition: this.key, ballot, version, done });
       }
     if (queued.length === 0) return;
     commits.add(() => {

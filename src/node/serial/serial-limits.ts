@@ -32,6 +32,8 @@ export const SERIAL_LIMITS = {
   /** How long a list of commits waits for the next offer to its replica, and its longest length. */
   commitListMs: 20,
   commitListLength: 1_024,
+  /** How long the commit of a decision with a ledger waits. */
+  lateCommitMs: 100,
   /** Bytes of decisions whose commits are unconfirmed. Above this, records become hints at once. */
   commitBytes: 32 * MIB,
   /** Partitions cached by a replica, and the requests that may wait for one of them. */

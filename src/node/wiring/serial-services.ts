@@ -16,6 +16,7 @@ import { Handover } from '../serial/handover.js';
 import { Lanes, type Lane } from '../serial/lanes.js';
 import { RangeState, type RangeStateParts } from '../serial/range-state.js';
 import { ReceiptFilter } from '../serial/receipt-filter.js';
+import { SERIAL_LIMITS } from '../serial/serial-limits.js';
 import { SerialCoordinator } from '../serial/serial-coordinator.js';
 import { serialMetrics } from '../serial/serial-metrics.js';
 import { SerialReplica, type SerialReplicaParts } from '../serial/serial-replica.js';
@@ -60,7 +61,8 @@ export function wireSerial(
   const { hints, heal, recovery } = parts;
   const { context } = parts.coordinator;
   const commits = new CommitQueue(node.clock);
-  const commitLists = new CommitLists(context);
+  const commitLists = new CommitLists(context, SERIAL_LIMITS.commitListMs);
+  const lateCommitLists = new CommitLists(context, SERIAL_LIMITS.lateCommitMs);
   const parked = new CommitQueue(node.clock);
   const paxos = wirePaxosState(node, opened, { heal, parked });
   const { lanes, acceptor, isOwned } = paxos;
@@ -86,6 +88,7 @@ export function wireSerial(
     hints,
     commits,
     commitLists,
+    lateCommitLists,
     stopping: node.tasks.signal,
     counters: serialMetrics(node.metrics, lanes),
     contended: new ContendedPartitions(node.clock),
@@ -107,7 +110,7 @@ export function wireSerial(
     start: () => followMetadata(node, paxos, upkeep),
     close: () => {
       coordinator.close();
-      for (const queue of [commits, commitLists, parked]) queue.flush();
+      for (const queue of [commits, commitLists, lateCommitLists, parked]) queue.flush();
     },
   };
 }

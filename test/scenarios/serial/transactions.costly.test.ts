@@ -4,6 +4,7 @@ import type { ClientRequest, ClientResult } from '../../../src/core/operations.j
 import type { Step, StepResult } from '../../../src/core/serial/steps.js';
 import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
 import { formatVersion } from '../../../src/core/version/version.js';
+import { LaneWrite } from '../../../src/node/serial/lane-write.js';
 import { Resolver } from '../../../src/node/serial/resolver.js';
 import { NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
@@ -216,7 +217,7 @@ describe('after its coordinator has stopped', () => {
     const stage = await wideCluster();
     delay(stage, 'resolve');
     await stage.call(transact(TRANSFER));
-    await stage.wait(100);
+    await stage.wait(200);
     expect(stage.ledgers()).toBe(6);
     for (const name of ['n1', 'n2', 'n3']) stage.cluster.kill(name);
     await Promise.all(['n1', 'n2', 'n3'].map((name) => stage.cluster.start(name)));
@@ -466,4 +467,16 @@ it('a full ledger keeps further intents waiting, but not plain writes', async ()
     sent.map(() => ({ kind: 'written' })),
   );
   expect(await stage.read('busy', '{t}3')).toEqual(['3', value]);
+});
+
+it('a peer commits an intent and an outcome with their next steps', async () => {
+  const stage = await wideCluster();
+  const commits = vi.spyOn(LaneWrite.prototype, 'commit');
+  onTestFinished(() => commits.mockRestore());
+  await stage.call(transact(TRANSFER));
+  await stage.wait(200);
+  const followed = commits.mock.calls.filter(([, , { isFollowed }]) => isFollowed === true);
+  // The peer whose vote came first, in each of the two partitions.
+  expect(followed.length).toBeGreaterThanOrEqual(2);
+  expect(stage.ledgers()).toBe(0);
 });
