@@ -1,9 +1,11 @@
 import { it, vi } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
+import { isWide } from '../../../src/core/operations.js';
 import type { CallerAccess } from '../../../src/env/caller-access.js';
 import { PauseWatch } from '../../../src/measures/pause-watch.js';
 import { NodeLogins } from '../../../src/node/login/node-logins.js';
 import type * as Batches from '../../../src/redis/data/batch.js';
+import { JobOrder } from '../../../src/redis/data/job-order.js';
 import { writes, type Job } from '../../../src/redis/data/job.js';
 import { PartitionQueues } from '../../../src/redis/data/partition-queues.js';
 import type { ScheduledFault } from '../../../src/sim/faults/fault.js';
@@ -110,6 +112,35 @@ it.each([
   ['reorders the commands of a partition', named(planted, 'reorders')],
   ['commits without conditions', dropsConditions],
 ])('catches a batch that %s', async (_, plant) => {
+  await expectCaught({ plant, rule: 'not-linearizable', seeds: 5, ...RUN });
+});
+
+/** A transaction across partitions writes its keys one after the other. */
+const splitsWrites = inExecute((right) => (request, remainingMs, done) => {
+  if (request.kind !== 'transact' || !isWide(request) || request.writes.length < 2) {
+    right(request, remainingMs, done);
+    return;
+  }
+  const [first, rest] = [request.writes.slice(0, 1), request.writes.slice(1)];
+  right({ ...request, writes: first }, remainingMs, (result) => {
+    if (result instanceof KvError) done(result);
+    else right({ ...request, key: rest[0]!.key, conditions: [], writes: rest }, remainingMs, done);
+  });
+});
+
+const startsAtOnce = inMethod(
+  JobOrder.prototype,
+  'add',
+  (right) =>
+    function (this: JobOrder, target, job, route) {
+      right.call(this, target, job, { ...route, company: 'all', runScope: undefined });
+    },
+);
+
+it.each([
+  ['splits a write across partitions', splitsWrites],
+  ['starts the commands of a pipeline on all partitions at once', startsAtOnce],
+])('catches a listener that %s', async (_, plant) => {
   await expectCaught({ plant, rule: 'not-linearizable', seeds: 5, ...RUN });
 });
 
