@@ -76,7 +76,7 @@ Without arguments, prints the schedule.`;
       throw waitsForUpgrade([status.viewedFrom]);
     const cost = historyCost(after, status.nodes);
     const previous = isChange ? { schedule: before ?? null } : undefined;
-    const lines = isChange ? formerLines(before, after, dryRun ? 'would change' : 'changed') : [];
+    const lines = isChange ? formerLines(before, after, dryRun) : [];
     const advice = isSetting ? ['kv backup status'] : [];
     if (scheduled === undefined)
       advice.push(latest?.schedule ? 'kv backup schedule --on' : 'kv help backup schedule');
@@ -112,12 +112,19 @@ function textsOf({ order, everyMs, offsetMs, keep, historyMs }: Schedule): Setti
 function formerLines(
   before: Schedule | undefined,
   after: Schedule | undefined,
-  verb: string,
+  dryRun: boolean,
 ): readonly string[] {
-  if (before === undefined) return after ? [`schedule ${verb} from off to on`] : [];
+  const verb = dryRun ? 'would change' : 'changed';
+  const listed = (schedule: Schedule): string =>
+    `(${Object.entries(textsOf(schedule))
+      .map((pair) => pair.join(' '))
+      .join(', ')})`;
+  if (before === undefined) {
+    if (after === undefined) return [];
+    return changeLines({ schedule: 'off' }, { schedule: dryRun ? listed(after) : 'on' }, { verb });
+  }
   if (after !== undefined) return changeLines(textsOf(before), textsOf(after), { verb });
-  const parts = Object.entries(textsOf(before)).map((pair) => pair.join(' '));
-  return changeLines({ schedule: `(${parts.join(', ')})` }, { schedule: 'off' }, { verb });
+  return changeLines({ schedule: listed(before) }, { schedule: 'off' }, { verb });
 }
 
 /** Retention counts backups, so more frequent ones also push the old ones out. */

@@ -1,5 +1,6 @@
 import type { BackupSpec } from '../../core/backup/backup-spec.js';
 import type { BackupJobView } from '../../core/backup/backup-views.js';
+import { coverageProblem } from '../../core/backup/coverage.js';
 import { encodeManifest, type AbsentNode, type BackupSummary } from '../../core/backup/manifest.js';
 import { KvError } from '../../core/errors.js';
 import { isAvailable } from '../../core/features.js';
@@ -19,7 +20,6 @@ import { formatDuration } from '../../stdx/duration.js';
 import { namesText } from '../../stdx/wording.js';
 import type { ContextParts, MetadataService } from '../services.js';
 import type { StandingEnv } from './backup-standing.js';
-import { coverageProblem } from './coverage.js';
 import { isLaterTerm, isLoss, type DriverTerm, type PartRequest } from './part-messages.js';
 import { Participant } from './participant.js';
 import { sealAtCut } from './seal-at-cut.js';

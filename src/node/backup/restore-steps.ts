@@ -1,3 +1,4 @@
+import { coverageProblem } from '../../core/backup/coverage.js';
 import { isUnstarted, stepByNode, unfinishedByNode } from '../../core/backup/restore-state.js';
 import { expected } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
@@ -14,7 +15,6 @@ import { FACT } from '../membership/fact-names.js';
 import type { Membership } from '../membership/membership.js';
 import { driverOf } from '../rebalance/driver-choice.js';
 import type { ContextParts } from '../services.js';
-import { coverageProblem } from './coverage.js';
 import type { RestoreWorkers } from './restore-workers.js';
 
 interface RestoreStepsParts extends ContextParts<

@@ -1,3 +1,4 @@
+import { coverageProblem } from '../../core/backup/coverage.js';
 import type { ClusterMetadata, Member, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { clusterViewOf, type ClusterView } from '../../core/metadata/cluster-view.js';
 import { memberOf } from '../../core/metadata/member-of.js';
@@ -31,6 +32,7 @@ export function* checksOf(plan: CheckedPlan, inputs: PlanInputs): Steps<readonly
     ...leaverChecks(plan, inputs),
     ...maintenanceChecks(plan),
     ...keptDeadChecks(plan, inputs),
+    ...historyChecks(plan),
     yield* quorumCheck(plan, moves, inputs),
     yield* upCheck(plan, inputs),
     copiesCheck(plan),
@@ -142,6 +144,22 @@ function maintenanceChecks({ view, changes }: CheckedPlan): readonly PlanCheck[]
       const message = `${name} is in maintenance: an operator may intend to bring it back`;
       return { name: 'maintenance', passed: false, message };
     });
+}
+
+/** Warns if the next backup will lack every log that has some quorum writes since the last one. */
+function historyChecks({ view, changes }: CheckedPlan): readonly PlanCheck[] {
+  const { backup, namespaces } = view.metadata;
+  if (backup?.schedule.historyMs === undefined) return [];
+  const { namespaces: named } = backup.schedule.order;
+  const saved = namespaces.filter(({ name }) => named.length === 0 || named.includes(name));
+  const gone = [...departingIn(changes)].map((nodeId) => ({ nodeId, name: '', reason: '' }));
+  if (coverageProblem(view, saved, gone) === undefined) return [];
+  const names = namesText(gone.map(({ nodeId }) => nameIn(view, nodeId)));
+  return [
+    warning(
+      `without the log of ${names}, the history will have a gap from the last backup until this plan has ended: back up first, and let as few nodes leave at a time as you can`,
+    ),
+  ];
 }
 
 /** Warns of a join beside owners that are down, because the operator may mean to replace them. */

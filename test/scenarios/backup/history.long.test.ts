@@ -107,6 +107,13 @@ it('a node that waits to join, its join and a departure do not shorten the histo
   await expectHistory(cluster, atMs);
 });
 
+it('a plan warns if the nodes that leave would take a part of the history along', async () => {
+  const cluster = await HistoryCluster.with(HOUR_MS, 5);
+  const warns = async (node: string): Promise<boolean> =>
+    JSON.stringify(await cluster.change('n1', { action: 'leave', node })).includes('have a gap');
+  expect([await warns('n4'), await warns('n5')]).toEqual([false, true]);
+});
+
 it('a namespace that was created and dropped between two backups comes back', async () => {
   const cluster = await HistoryCluster.with(HOUR_MS);
   await addNamespace(cluster, 'brief');

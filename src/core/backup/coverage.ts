@@ -1,10 +1,10 @@
-import type { AbsentNode } from '../../core/backup/manifest.js';
-import { KvError } from '../../core/errors.js';
-import type { Namespace } from '../../core/metadata/cluster-metadata.js';
-import type { ClusterView } from '../../core/metadata/cluster-view.js';
-import { userNamespaces } from '../../core/metadata/restart-lease.js';
-import { ownerQuorums } from '../../core/rebalance/owner-quorums.js';
-import { rangesOfOwner } from '../../core/rebalance/owner-ranges.js';
+import type { AbsentNode } from './manifest.js';
+import { KvError } from '../errors.js';
+import type { Namespace } from '../metadata/cluster-metadata.js';
+import type { ClusterView } from '../metadata/cluster-view.js';
+import { userNamespaces } from '../metadata/restart-lease.js';
+import { ownerQuorums } from '../rebalance/owner-quorums.js';
+import { rangesOfOwner } from '../rebalance/owner-ranges.js';
 import { namesText } from '../../stdx/wording.js';
 
 /**
