@@ -81,6 +81,17 @@ describe('the documentation', () => {
     );
   });
 
+  it('sends users to the internals only from the pages that introduce them', () => {
+    const pages = USER_PAGES.filter((page) => /\]\([\w./]*internals\//.test(proseOf(page)));
+    expect(pages.toSorted()).toEqual([
+      'README.md',
+      'docs/README.md',
+      'docs/benchmarks.md',
+      'docs/concepts.md',
+      'docs/reference/protocol.md',
+    ]);
+  });
+
   it('describes every folder of the core, the store, the server, the node and the CLI', () => {
     const page = textOf('docs/internals/architecture.md');
     const folders = PATHS.filter((path) =>
