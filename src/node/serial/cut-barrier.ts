@@ -11,7 +11,7 @@ import type { RangeStateParts } from './range-state.js';
 import type { SerialCoordinator } from './serial-coordinator.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
 
-export interface BarrierParts
+interface BarrierParts
   extends
     ContextParts<'clock' | 'random'>,
     Pick<RangeStateParts, 'lanes' | 'gate' | 'state' | 'acceptor'> {

@@ -3,6 +3,7 @@ import type { BackupSegment, Manifest } from '../../core/backup/manifest.js';
 import { KvError } from '../../core/errors.js';
 import type { BackupFiles, BackupPlace, Pruned } from '../../env/backup-files.js';
 import type { BackupLog, BackupLogs } from '../../restore/backup-log.js';
+import { assert } from '../../stdx/assert.js';
 import { hex32 } from '../../stdx/bytes.js';
 import { LOG_FOLDER, segmentName } from '../../store/api/format.js';
 import type { SimCluster } from '../sim-cluster.js';
@@ -29,8 +30,11 @@ export class MemoryBackups implements BackupFiles {
     const logs = parts.flatMap(({ nodeId, name, bytes }): BackupLog[] => {
       const segments = this.#finished.get(`${id} ${nodeId}`)?.segments;
       if (segments === undefined) return [];
-      const read: BackupLog['read'] = async (segment, position, length) =>
-        this.#segments.get(pathOf(name, segment))!.slice(position, position + length);
+      const read: BackupLog['read'] = async (segment, position, length) => {
+        const content = this.#segments.get(pathOf(name, segment));
+        assert(content !== undefined, 'a committed part has all its segments');
+        return content.slice(position, position + length);
+      };
       const files = { read, segments: async () => segments, checkSizes: async () => undefined };
       const count = segments.length;
       return [{ nodeId, name, count, bytes, pathOf: (one) => pathOf(name, one), ...files }];

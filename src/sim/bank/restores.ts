@@ -9,6 +9,7 @@ import type { BackupLogs } from '../../restore/backup-log.js';
 import { BackupOwners } from '../../restore/backup-owners.js';
 import { mergeLogs } from '../../restore/merge-logs.js';
 import { TaskRunner } from '../../restore/task-runner.js';
+import { assert } from '../../stdx/assert.js';
 import { utf8Decode } from '../../stdx/bytes.js';
 import { destroysRecords } from '../faults/fault-parts.js';
 import { MemoryWorkFolder } from '../memory-work-folder.js';
@@ -122,7 +123,9 @@ async function restore(backup: BackupLogs): Promise<Restored> {
     for await (const { key, values } of read(piece))
       counters.set(utf8Decode(key), Number(utf8Decode((await values())[0]!.value)));
     for await (const bytes of ids(piece)) {
-      const { id, result } = decodeRestoredId(bytes)!.receipt;
+      const restored = decodeRestoredId(bytes);
+      assert(restored !== undefined, 'the merge encodes its ids');
+      const { id, result } = restored.receipt;
       if (refusalCodeOf(result) === undefined) appliedIds.add(utf8Decode(id.subarray(1)));
     }
     return 0;

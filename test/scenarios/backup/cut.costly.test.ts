@@ -91,8 +91,10 @@ function losing(isLost: (partition: string) => boolean) {
   return end;
 }
 
-const transfer = (from: string, to: string, amount: number, id?: string) =>
-  transact([add(from, -amount), add(to, amount)], [], { id });
+const transfer = (from: string, to: string, amount: number) =>
+  transact([add(from, -amount), add(to, amount)]);
+const payment = (to: string, amount: number, id: string) =>
+  transact([add('a', -amount), add(to, amount)], [], { id });
 const total = (content: Content): number =>
   Object.values(content).reduce((sum, value) => sum + Number(value), 0);
 
@@ -154,9 +156,9 @@ describe('a backup during transfers', () => {
 
   it('keeps the values that are replaced and collected before the seal, and leaves out later ids', async () => {
     const { cluster, backups, call, wait } = await bank();
-    await call(transfer('a', 'b', 5, 'before'));
+    await call(payment('b', 5, 'before'));
     const finish = await heldAtSeal(cluster, 'before');
-    await call(transfer('a', 'c', 1, 'after'));
+    await call(payment('c', 1, 'after'));
     for (let i = 0; i < 3; i++) await call(transact([put('{x}', 'x'.repeat(5_000))]));
     await wait(100);
     for (const run of cluster.running()) {
