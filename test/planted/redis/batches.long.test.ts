@@ -132,7 +132,7 @@ const startsAtOnce = inMethod(
   JobOrder.prototype,
   'add',
   (right) =>
-    function (this: JobOrder, target, job, route) {
+    function (this: JobOrder, ...[target, job, route]) {
       right.call(this, target, job, { ...route, company: 'all', runScope: undefined });
     },
 );
