@@ -1,6 +1,11 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { isWrite, type ClientRequest, type ClientResult } from '../../core/operations.js';
+import {
+  isWrite,
+  transactionMs,
+  type ClientRequest,
+  type ClientResult,
+} from '../../core/operations.js';
 import { refuseOlder } from '../../core/releases.js';
 import type { Clock } from '../../env/clock.js';
 import { KvService } from '../../generated/kv/v1/kv.js';
@@ -63,6 +68,8 @@ class Operation implements Awaited {
   readonly #stream: OperationOwner;
   readonly #beganMs: number;
   readonly #endMs: number;
+  /** The longest that a node may take. It is silent while it works on a large transaction. */
+  readonly #attemptMs: number;
   readonly done: (result: ClientResult | KvError) => void;
   /** An operation in phase `over` is no longer sent. */
   phase: 'queued' | 'sent' | 'over' = 'queued';
@@ -81,6 +88,7 @@ class Operation implements Awaited {
     this.#stream = time.stream;
     this.#beganMs = time.beganMs;
     this.#endMs = time.beganMs + time.remainingMs;
+    this.#attemptMs = LIMITS.requestMs + transactionMs(request);
     this.done = done;
   }
 
@@ -90,7 +98,7 @@ class Operation implements Awaited {
    */
   get deadlineMs(): number {
     const lastMs = Math.max(this.#beganMs, this.#stream.lastFrameMs);
-    return Math.min(this.#endMs, lastMs + LIMITS.requestMs);
+    return Math.min(this.#endMs, lastMs + this.#attemptMs);
   }
 
   /**
@@ -107,7 +115,7 @@ class Operation implements Awaited {
    * up.
    */
   remainingMs(nowMs: number): number {
-    return Math.max(1, Math.floor(Math.min(this.#endMs - nowMs, LIMITS.requestMs)));
+    return Math.max(1, Math.floor(Math.min(this.#endMs - nowMs, this.#attemptMs)));
   }
 
   expire(): void {

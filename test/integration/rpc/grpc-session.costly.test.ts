@@ -178,6 +178,13 @@ describe('a session with a node', () => {
     expect(remainingMs).toBeLessThanOrEqual(5_000);
   });
 
+  it('gives the node more time for a request on many partitions', async () => {
+    const port = await open();
+    const keys = Array.from({ length: 2_000 }, (_, i) => utf8Encode(`k${i}`));
+    await port.operate({ kind: 'snapshot', ...BASE, key: keys[0]!, keys, keysOnly: true }, 20_000);
+    expect(port.requests[0]!.context.remainingMs).toBeGreaterThan(2 * LIMITS.requestMs);
+  });
+
   it('times out reads and writes, and reports the outcome of a write as unknown', async () => {
     const { operate, get } = await open({
       execute: (request, done) => {
