@@ -99,7 +99,13 @@ export class Upkeep {
       const times = [...intents, ...outcomes].map(({ version }) => version.ms);
       const seen = this.#ledgersSeen.get(lane);
       const hasOld = seen !== undefined && times.some((ms) => ms <= seen.newestMs);
-      if (hasOld && nowMs - seen.sinceMs < SERIAL_LIMITS.openMs) return;
+      // The coordinator of a large transaction needs longer, and may be too busy to answer.
+      const waitMs = Math.max(
+        SERIAL_LIMITS.openMs,
+        ...intents.map(({ holdMs }) => holdMs),
+        ...outcomes.map((one) => one.intents.length * SERIAL_LIMITS.holdMsPerPartition),
+      );
+      if (hasOld && nowMs - seen.sinceMs < waitMs) return;
       this.#ledgersSeen.set(lane, { newestMs: Math.max(0, ...times), sinceMs: nowMs });
       if (!hasOld) return;
       const { namespace, partition } = lane.address;

@@ -480,3 +480,19 @@ it('a peer commits an intent and an outcome with their next steps', async () => 
   expect(followed.length).toBeGreaterThanOrEqual(2);
   expect(stage.ledgers()).toBe(0);
 });
+
+it('the owners leave a slow transaction alone while it may hold its keys', async () => {
+  const stage = await wideCluster();
+  const version = versionAt(stage);
+  await stage.wait(20_000);
+  const resume = delay(stage, 'decide');
+  // An old call may hold its keys for as long as one with thousands of partitions.
+  const slow = stage.send(transact(TRANSFER, [], { version }), 'n1', 40_000);
+  await stage.wait(50);
+  const steps: Step['kind'][] = [];
+  stage.hooks.intercept = (step) => void steps.push(step.kind);
+  await stage.wait(15_000);
+  expect(steps).toEqual([]);
+  resume();
+  expect(await stage.cluster.run(slow)).toMatchObject({ sums: [-1n, 1n] });
+});
