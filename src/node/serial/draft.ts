@@ -288,11 +288,13 @@ export class Draft {
     if (write.kind === 'delete' || this.#hasPassed(write))
       return { key, value: undefined, expiresAtMs: undefined, originMs, sum: undefined };
     const expiresAtMs = this.#expiryOf(write, fromMs);
-    if (write.kind === 'put')
-      return { key, value: write.value, expiresAtMs, originMs, sum: undefined };
-    const sum = sumOf(write, this.liveOf(key)?.value);
+    const sum = write.kind === 'add' ? sumOf(write, this.liveOf(key)?.value) : undefined;
     if (sum instanceof KvError) return sum;
-    return { key, value: utf8Encode(`${sum}`), expiresAtMs, originMs, sum };
+    // A slow transaction may outlast a time to live, and the rest of this batch checks no expiry.
+    if (fromMs !== undefined && expiresAtMs !== undefined && expiresAtMs <= this.nowMs())
+      return { key, value: undefined, expiresAtMs: undefined, originMs, sum };
+    const value = write.kind === 'put' ? write.value : utf8Encode(`${sum}`);
+    return { key, value, expiresAtMs, originMs, sum };
   }
 
   apply(writes: readonly FinalWrite[], version: Version): void {

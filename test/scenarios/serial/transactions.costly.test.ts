@@ -336,6 +336,20 @@ describe('expiry', () => {
     expect(await stage.read('a', 'lock')).toEqual([undefined, undefined]);
   });
 
+  it('hides a value that has expired before its commit, also from its own batch', async () => {
+    const stage = await wideCluster();
+    const resume = delay(stage, 'decide');
+    const slow = stage.send(transact([put('a', 'brief', 50), put('b', 'x')]));
+    await stage.wait(150);
+    // The decision and the read wait for this write, and then share a ballot.
+    void stage.send(transact([put('{a}other', '1')]));
+    resume();
+    await stage.wait(0);
+    const reading = stage.send(snapshot(['a']));
+    expect(await stage.cluster.run(slow)).toMatchObject({ kind: 'written' });
+    expect(stage.valuesIn(await stage.cluster.run(reading))).toEqual([undefined]);
+  });
+
   it('is not delayed by a reservation', async () => {
     const stage = await wideCluster();
     await stage.call(transact([put('lock', 'mine', 1_000)]));
