@@ -149,6 +149,13 @@ const forgettingKept = inMethod(
 const notFencing = inMethod(BallotGate.prototype, 'fence', () => () => undefined);
 const notSettling = inMethod(SerialCoordinator.prototype, 'settle', () => () => Promise.resolve());
 
+/** Its read of the ledger would finish an open proposal too. */
+const notEndingIntents = inMethod(
+  SerialCoordinator.prototype,
+  'endIntents',
+  () => () => Promise.resolve(),
+);
+
 const BUGS: readonly (readonly [bug: string, story: keyof typeof SCENARIOS, plant: Plant])[] = [
   [
     'the old ceiling is ignored',
@@ -177,7 +184,7 @@ const BUGS: readonly (readonly [bug: string, story: keyof typeof SCENARIOS, plan
     inPrepare(() => ({ after: undefined })),
   ],
   ['a timeout is reported as not applied', 'readMeetsOneAccept', denyingUnknown],
-  ['state is purged by age alone', 'openPastGracePeriod', notSettling],
+  ['state is purged by age alone', 'openPastGracePeriod', both(notSettling, notEndingIntents)],
   ['a move does not finish open proposals', 'moveWithOpenDecision', notSettling],
   ['a move does not copy heads', 'moveWithoutLoser', notCopying('list-heads')],
   ['a move does not fence old promises', 'moveThenSlowClock', notFencing],

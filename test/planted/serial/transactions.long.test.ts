@@ -286,7 +286,7 @@ it.each([
     nodes: 3,
     minutes: 0.3,
     faults: 'none',
-    seeds: 3,
+    seeds: 12,
     plant,
     rule,
   });
