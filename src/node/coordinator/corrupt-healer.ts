@@ -85,13 +85,18 @@ export class CorruptHealer {
       return;
     }
     serial.readRecord({ namespace: found.id, key, deadlineMs }, (result) => {
-      if (!(result instanceof KvError) || result.code !== 'KV_CORRUPT') {
+      // A plan may settle without dead owners, and its new owners may hold older records.
+      const isStable = (): boolean => this.#context.metadata.current()?.metadata.plan === undefined;
+      if (!(result instanceof KvError) || result.code !== 'KV_CORRUPT' || !isStable()) {
         this.#replace(copy, deadlineMs, result);
         return;
       }
       // No quorum of voters is intact. After a settle, each decision is stored like a `local-quorum` write.
       void serial.settle(found.id, partitionOf(key)).then(
-        () => this.#read(copy, deadlineMs, [nodeId]),
+        () =>
+          isStable()
+            ? this.#read(copy, deadlineMs, [nodeId])
+            : this.#replace(copy, deadlineMs, result),
         (error: unknown) => this.#replace(copy, deadlineMs, expected(error)),
       );
     });
