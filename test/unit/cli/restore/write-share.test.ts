@@ -14,12 +14,12 @@ it.for([
     const shares: number[] = [];
     const write: RestoreWriter['write'] = async ({ onKeys }) => onKeys(2, 20);
     const task = {
-      writer: { write, windowKeys: 0 },
+      writer: { write, writeIds: () => undefined, windowKeys: 0 },
       share: { worker: 1, workers: 1, job: 0, jobs },
       targets: [{ id: 1 }],
       version: { ms: 1, logical: 0, writerHi: 0, writerLo: 1 },
       snapshot: {
-        namespaces: [{ namespace: { id: 1 }, own: { keys, sizeBytes: 10 * keys } }],
+        namespaces: [{ namespace: { id: 1 }, own: { keys, sizeBytes: 10 * keys }, ids: () => [] }],
         streamed: { read: () => [], meet: () => undefined },
         eachPiece: async (stage: string, work: (piece: object) => Promise<unknown>) =>
           stage.startsWith('write')

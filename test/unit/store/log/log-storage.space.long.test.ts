@@ -117,11 +117,11 @@ describe('a log with recent receipts', () => {
     return loaded;
   }
 
-  it('keeps its garbage until they are ten minutes old', async () => {
+  it('keeps its garbage until they are 16 minutes old', async () => {
     const loaded = await afterSerialWrites();
     expect(loaded.storage.logFigures().freedSegments).toBe(0);
 
-    await loaded.scheduler.advance(11 * 60_000);
+    await loaded.scheduler.advance(18 * 60_000);
     await loaded.run(loaded.storage.write([put(0)]));
     await loaded.scheduler.advance(60_000);
     expect(loaded.size()).toBeLessThan(1.5 * KEYS);
