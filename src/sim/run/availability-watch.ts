@@ -2,6 +2,9 @@ import { isLocal } from '../../client/policies/route-policy.js';
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
+import { partitionOf } from '../../core/ring/token.js';
+import { byteText } from '../../stdx/byte-text.js';
+import { utf8Encode } from '../../stdx/bytes.js';
 import type { EndedOperation } from '../data-centres/ended-operation.js';
 import { groupsOf, place } from '../data-centres/level-groups.js';
 import { destroysRecords, endOf, machinesOf } from '../faults/fault-parts.js';
@@ -131,12 +134,28 @@ export class AvailabilityWatch {
     const { startMs } = operation;
     const isCorrupt = error.replicas.some(({ state }) => state === 'corrupt');
     if (isCorrupt && this.#damagedMs <= startMs + LIMITS.clientTotalMs) return 'corrupt-record';
+    if (this.#isContendedAcrossLinks(operation)) return 'far-contention';
     const before = this.#between(startMs - LONG_CUT_MS, startMs);
     const cutMs = SAMPLE_MS * before.filter(({ faults }) => faults.some(cutsLinks)).length;
     if (cutMs >= LONG_CUT_MS && this.#reachableShare(operation, before) === 0) return 'long-cut';
     const outage = this.#between(startMs - NOTICE_MS - LONG_OUTAGE_MS, startMs - NOTICE_MS);
     const isLong = outage.length * SAMPLE_MS >= LONG_OUTAGE_MS;
     return isLong && this.#reachableShare(operation, outage) === 0 ? 'long-outage' : undefined;
+  }
+
+  /** Without a home, a transaction locks its keys for several crossings, so a few calls make a long queue. */
+  #isContendedAcrossLinks(operation: EndedOperation): boolean {
+    const { namespace, needs = [], startMs } = operation;
+    const view = this.#between(startMs, startMs)[0]?.view;
+    const home = view?.metadata.namespaces.find(({ name }) => name === namespace)?.home;
+    const partitions = new Set(needs.map((key) => byteText(partitionOf(utf8Encode(key)))));
+    if (this.#dcs < 2 || home !== undefined || partitions.size < 2) return false;
+    return this.#ended.some(
+      (other) =>
+        other !== operation &&
+        other.needs?.[0] === needs[0] &&
+        Math.abs(other.startMs - startMs) < LIMITS.clientTotalMs,
+    );
   }
 
   #between(fromMs: number, toMs: number): readonly Sample[] {

@@ -55,3 +55,25 @@ it('excuses a failed call only within the bounds of each excuse', async () => {
     expect.soft(verdict, `second ${second} of "${lines}"`).toBe(wanted);
   }
 });
+
+it.each([
+  [2, ['a', 'b'], 2, 'far-contention'],
+  [1, ['a', 'b'], 2, 'violation'],
+  [2, ['{t}a', '{t}b'], 2, 'violation'],
+  [2, ['a', 'b'], 1, 'violation'],
+])('in %i data centres, judges the keys %j with %i calls as %s', async (...row) => {
+  const [dcs, needs, calls, wanted] = row;
+  const cluster = await BootedCluster.of(3, 1, withLittleUpkeep);
+  const watch = new AvailabilityWatch(worldOf(cluster, ['c1']), dcs);
+  watch.start([]);
+  const call = { client: 'c1', kind: 'call', namespace: 'default', key: 'k', level: 'quorum' };
+  for (let i = 0; i < calls; i++)
+    watch.ended({ ...call, needs, startMs: cluster.scheduler.nowMs(), result: TIMEOUT });
+  await cluster.scheduler.advance(6_000);
+  const verdicts = new Set<string>();
+  watch.check({
+    report: () => void verdicts.add('violation'),
+    excuse: (excuse) => void verdicts.add(excuse),
+  });
+  expect([...verdicts]).toEqual([wanted]);
+});
