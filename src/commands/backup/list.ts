@@ -40,7 +40,10 @@ export default class BackupList extends BaseCommand {
       text: (options) =>
         document(
           rows.length > 0
-            ? [...backupTable(rows, options), '', ...periodLines(periods)]
+            ? [
+                ...backupTable(rows, options),
+                ...(options.header ? ['', ...periodLines(periods)] : []),
+              ]
             : [
                 `no backups in ${cleanText(dir)}`,
                 ...adviceLines(['kv help backup create'], options),
