@@ -41,13 +41,20 @@ export function renderUpgrade(
   const wrapped = (text: string): readonly string[] =>
     wrapText(cleanText(text), tableWidth(options));
   const featureRows = features.map((feature) => [feature.title, featureText(feature)] as const);
-  const backRows = downgrades.map(
-    ({ release, metadataFormat, dataFormat, possible, reason }) =>
-      [
-        `metadata ${metadataFormat}, data ${dataFormat}: ${release}`,
-        `${possible}: ${reason}`,
-      ] as const,
-  );
+  // Nodes that do not respond leave most releases unknown, for the same reason.
+  const [newest, ...alike] = downgrades.filter(({ possible }) => possible === 'unknown');
+  const repeats = alike.filter(({ reason }) => reason === newest?.reason);
+  const backRows = downgrades
+    .filter((one) => !repeats.includes(one))
+    .map(
+      ({ release, metadataFormat, dataFormat, possible, reason }) =>
+        [
+          release === newest?.release && repeats.length > 0
+            ? `the formats of ${release} to ${repeats.at(-1)?.release}`
+            : `metadata ${metadataFormat}, data ${dataFormat}: ${release}`,
+          `${possible}: ${reason}`,
+        ] as const,
+    );
   const width = Math.max(...[...featureRows, ...backRows].map(([label]) => label.length)) + 2;
   const line = ([label, text]: readonly [string, string]): readonly string[] =>
     wrapText(cleanText(text), tableWidth(options) - width - 2).map(
