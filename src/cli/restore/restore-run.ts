@@ -433,8 +433,8 @@ function refusalOfOccupied(target: string, { source, as }: RestoreOptions): KvEr
     );
   return new KvError(
     'KV_RESTORE_REFUSED',
-    `${problem}: restore these keys with ${rename}, check them, and copy them back`,
-    { hints: [`kv export -n NAME | kv import - -n ${target}`] },
+    `${problem}: restore these keys with ${rename}, check them, and copy them back with an export and an import`,
+    { hints: ['kv help export', 'kv help import'] },
   );
 }
 

@@ -47,7 +47,7 @@ it('a restore of other keys is no repeat of the first, and none overwrites a nam
   expect(await run('bob', 'before')).toMatchObject({ alreadyComplete: true });
   await expect(run('ann', 'before')).rejects.toMatchObject({ code: 'KV_RESTORE_REFUSED' });
   await expect(run('ann')).rejects.toMatchObject({
-    hints: ['kv export -n NAME | kv import - -n bank'],
+    hints: ['kv help export', 'kv help import'],
   });
   await expect(run('nobody', 'empty')).rejects.toMatchObject({ code: 'KV_USAGE' });
 });
