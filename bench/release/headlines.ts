@@ -18,7 +18,10 @@ function latency(results: Results): string {
   const cases = casesOf(results, 'steady', 'variants', 'default-heap');
   const serial = measuredOf(results, 'steady-serial');
   const all = serial ? [...cases, { ...serial, name: 'steady --mode serial' }] : cases;
-  return casesTable(all, 'processor', ({ run }) => [processorOf(run)]);
+  return casesTable(all, 'floor, µs: | processor', ({ run, report }) => [
+    count(report.floorUs),
+    processorOf(run),
+  ]);
 }
 
 function work(results: Results): string {

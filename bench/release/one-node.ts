@@ -40,17 +40,24 @@ export function nodeWork(results: Results): readonly Case[] {
 
 /**
  * Compares each other processor with that of `held`. Without a search there, it compares the floor of
- * `steady`, because that is the same program under the same load in every release.
+ * `steady`, because that is the same program under the same load in every release. A shared machine's
+ * speed changes, so the floor of `held` must be from the release of its search.
  */
 export function factors(results: Results, held: MeasuredCase): readonly string[] {
   const [shares, floors] = [heldShares(results), casesOf(results, 'steady').filter(isMeasured)];
   const on = (cases: readonly MeasuredCase[], processor: string) =>
     cases.find(({ run }) => processorOf(run) === processor)?.report;
   const own = processorOf(held.run);
+  const ownFloor = on(
+    casesOf(results, 'steady', 'default-heap')
+      .filter(isMeasured)
+      .filter(({ run }) => run.release === held.run.release),
+    own,
+  );
   const others = new Set([...shares, ...floors].map(({ run }) => processorOf(run)));
   others.delete(own);
   return [...others].map((other) => {
-    const [searched, floor, ownFloor] = [on(shares, other), on(floors, other), on(floors, own)];
+    const [searched, floor] = [on(shares, other), on(floors, other)];
     if (searched)
       return `On ${other}, it held ${count((100 * number(searched.share)) / number(held.report.share))} % of that.`;
     if (!floor || !ownFloor) return `${other} has not been compared with it yet.`;

@@ -72,4 +72,5 @@ export const NAMES = Object.keys(FIGURES) as readonly FigureName[];
 /** The figures that a release cannot have changed, and whose method it kept. Their earlier results stay. */
 export const UNCHANGED: Readonly<Record<string, readonly FigureName[]>> = {
   '0.9.0': ['refill', 'restore', 'members', 'compression'],
+  '0.10.0': ['members', 'compression', 'paused', 'feed'],
 };

@@ -164,6 +164,16 @@ describe('the figures of a release', () => {
     expect(passage('held', both)).toMatch(/not searched on Slow 1GHz, .* 2\.1 times the CPU time/);
   });
 
+  it('compare it with a floor that was measured with the search, not with a later one', () => {
+    const results = resultsOf(
+      ['core', coreOf(0.5)],
+      ['default-heap', runOf([{ ...caseOf('default-heap', 5), floorUs: 300 }])],
+      ['steady', steadyOf(630, SLOW)],
+      ['steady', { ...steadyOf(600, FAST), release: '1.1.0' }],
+    );
+    expect(passage('held', results)).toContain('2.1 times the CPU time');
+  });
+
   it('show the work of one node, with its version and processor', () => {
     const table = passage('core-work', resultsOf(['core', coreOf(0.5)]));
     for (const name of NODE_WORK) expect(table).toContain(`|\`${name}\`|1.0|5.0|7.0|`);
@@ -298,7 +308,9 @@ describe('the figures of a release', () => {
     const work = runOf([caseOf('steady', 12), caseOf('scan', 68)]);
     expect(passage('work', { work })).not.toContain('`steady`');
     const results = resultsOf(['steady', steadyOf(900, SLOW, 8)], ['steady', steadyOf(300, FAST)]);
-    expect(passage('latency', results)).toContain('|8.0|Slow 1GHz|\n|`steady`|1.0|5.0|Fast|');
+    expect(passage('latency', results)).toContain(
+      '|8.0|900|Slow 1GHz|\n|`steady`|1.0|5.0|300|Fast|',
+    );
   });
 
   it('give no figure for a case in which the machine was too slow', () => {
