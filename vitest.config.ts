@@ -27,7 +27,8 @@ export default defineConfig({
     allowOnly: false,
     testTimeout: 120_000,
     hookTimeout: 120_000,
-    experimental: { fsModuleCache: true, fsModuleCachePath: '.cache/vitest' },
+    fsModuleCache: true,
+    fsModuleCachePath: '.cache/vitest',
     reporters: [
       './scripts/test/progress-reporter.mjs',
       'minimal',

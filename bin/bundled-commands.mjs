@@ -7,7 +7,7 @@ const { readFileSync } = require('node:fs');
 const { basename } = require('node:path');
 const { fileURLToPath } = require('node:url');
 const { Script } = require('node:vm');
-const { crc32 } = require('node:zlib'); // not in Node 21 to 22.1
+const { crc32 } = require('node:zlib');
 
 /** Scripts call these in a loop, so they have a small bundle of their own. */
 export const KEY_COMMANDS = ['add', 'delete', 'exists', 'get', 'put', 'txn'];
@@ -61,7 +61,7 @@ function readCommands() {
 
 /** Runs what `findBundled` returned. */
 export async function runBundled({ bundle, args }) {
-  Module.enableCompileCache?.(); // since Node 22.8
+  Module.enableCompileCache();
   await loadBundle(bundle).run(args, ROOT);
 }
 
@@ -88,7 +88,7 @@ export function loadCompiled(file, cache) {
     return undefined;
   }
   const [source, code] = [readFileSync(file), saved.subarray(CHECKSUM_BYTES)];
-  const isIntact = checksum(source, code)?.equals(saved.subarray(0, CHECKSUM_BYTES));
+  const isIntact = checksum(source, code).equals(saved.subarray(0, CHECKSUM_BYTES));
   return isIntact ? compile(file, source, code) : undefined;
 }
 
@@ -103,7 +103,6 @@ export function compile(file, source, cachedData) {
  * of the source.
  */
 export function checksum(source, code) {
-  if (crc32 === undefined) return undefined;
   const bytes = Buffer.alloc(CHECKSUM_BYTES);
   bytes.writeUInt32LE(crc32(code, crc32(source)));
   return bytes;

@@ -46,7 +46,7 @@ async function main() {
 async function dispatch() {
   await leaveInputAlone();
   const { enableCompileCache } = await import('node:module');
-  enableCompileCache?.(); // since Node 22.8
+  enableCompileCache();
   const { run, settings } = await import('@oclif/core');
   settings.enableAutoTranspile = false;
   try {

@@ -2,7 +2,7 @@
 #
 #     docker build -t kv -f deploy/Dockerfile .
 
-FROM node:24-slim AS build
+FROM node:26-slim AS build
 WORKDIR /src
 COPY package*.json ./
 # A release has no lock file and no sources, because it is already built.
@@ -16,7 +16,7 @@ RUN mkdir /opt/kv \
   && mv LICENSE THIRD_PARTY_NOTICES.md package.json oclif.manifest.json bin dist node_modules /opt/kv \
   && chmod -R a+rX,go-w /opt/kv
 
-FROM node:24-slim
+FROM node:26-slim
 COPY --from=build /opt/kv /opt/kv
 RUN ln -s /opt/kv/bin/run.js /usr/local/bin/kv && install -d -o 1000 -g 1000 -m 0750 /data
 # A number, so that Kubernetes can verify that it is not root.

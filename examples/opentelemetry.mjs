@@ -1,7 +1,6 @@
 // Turns each operation of the library into an OpenTelemetry span. It runs with SDK 2.12 and 3.
 //
 //   npm install @opentelemetry/api @opentelemetry/sdk-trace @opentelemetry/context-async-hooks
-//   (SDK 3 needs Node.js 22. For Node.js 20, add @2 to the last two names.)
 //   KV_ENDPOINTS=127.0.0.1:7401 node examples/opentelemetry.mjs
 import { tracingChannel } from 'node:diagnostics_channel';
 import { context, SpanKind, SpanStatusCode, trace } from '@opentelemetry/api';

@@ -1,4 +1,4 @@
-# The README's commands and the checks, on every supported release of Node.js, and the check of kv's earlier releases.
+# The README's commands and the checks, and the check of kv's earlier releases.
 # `.ci/run` also runs the longer suites, which need root and more tools.
 name: test
 
@@ -18,17 +18,13 @@ jobs:
   test:
     runs-on: ubuntu-latest
     timeout-minutes: 30
-    strategy:
-      fail-fast: false
-      matrix:
-        node: [20, 22, 24, 26]
     steps:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
       - uses: actions/setup-node@v4
         with:
-          node-version: ${{ matrix.node }}
+          node-version: 26
           cache: npm
       - run: npm ci
       - name: npm start serves a put and a get
@@ -53,7 +49,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v4
         with:
-          node-version: 24
+          node-version: 26
           cache: npm
       - run: npm ci
       - run: npm run test:releases

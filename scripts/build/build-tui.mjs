@@ -30,7 +30,7 @@ const { metafile } = await build({
   bundle: true,
   format: 'esm',
   platform: 'node',
-  target: 'node20.19',
+  target: 'node26',
   jsx: 'automatic',
   define: { 'process.env.NODE_ENV': '"production"', 'process.env.DEV': '"false"' },
   // Some of Ink's dependencies are CommonJS and need `require`, which an ES module lacks.

@@ -85,7 +85,7 @@ async function bundle(outfile, ids, options) {
     define: { 'process.env.OCLIF_DISABLE_ENGINE_WARNING': '"1"' },
     format: 'cjs',
     platform: 'node',
-    target: 'node20.19',
+    target: 'node26',
     // V8 checks a regular expression literal while parsing, and the one for emoji is large.
     supported: { 'import-meta': false, 'dynamic-import': false, 'regexp-set-notation': false },
     plugins: [lazyStringWidth],
@@ -117,7 +117,7 @@ await Promise.all([
     stdin: { contents: entryOf(servers.COMMANDS) + LOAD_NODE, resolveDir: root },
     plugins: [lazyStringWidth, moduleUrls],
   }),
-  // Users do not install the AWS SDK, because its newer parts refuse Node.js 20.
+  // Users do not install the AWS SDK, because it is large and this bundle holds the part that kv uses.
   bundle(resolve(dist, 'host/objects/s3-worker.js'), [], {
     stdin: { contents: "import './src/host/objects/s3-worker.ts';", resolveDir: root },
     format: 'esm',
@@ -142,7 +142,6 @@ for (const name of [commands.KEY_BUNDLE, commands.OTHER_BUNDLE])
 
 // Compile only what loads the modules, because code that never runs would lengthen every full collection.
 await saveCode(servers.BUNDLE, async (source) => {
-  servers.delayMemoryReducer();
   const script = commands.compile(servers.BUNDLE, source);
   await commands.evaluate(script, dist).loadNode();
   return script;
@@ -152,6 +151,5 @@ async function saveCode(name, compile) {
   const source = readFileSync(resolve(dist, name));
   const code = (await compile(source)).createCachedData();
   const sum = commands.checksum(source, code);
-  if (sum !== undefined)
-    writeFileSync(resolve(dist, commands.codeCacheOf(name)), Buffer.concat([sum, code]));
+  writeFileSync(resolve(dist, commands.codeCacheOf(name)), Buffer.concat([sum, code]));
 }

@@ -1,24 +1,13 @@
 import { readFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
 
-/** The entries that each cache may hold, as in Ink 8. */
-const LIMIT = 4096;
+const OWN_STRING_WIDTH = fileURLToPath(import.meta.resolve('string-width'));
 /** Characters that take one cell and never join their neighbours: ASCII and the dashboard's glyphs. */
 const NARROW = '\\u0020-\\u007E·…←-↓─-▟▲▼';
 
-/** For each module of Ink 6 or of its dependencies: pieces of its source, and what replaces them. */
+/** For each module of Ink's dependencies: pieces of its source, and what replaces them. */
 const PATCHES = {
-  // A dashboard shows new figures for days, and these two caches would keep them all.
-  'ink/build/measure-text.js': [
-    ['cache.set(text,', `if (cache.size >= ${LIMIT}) cache.clear(); cache.set(text,`],
-  ],
-  'ink/build/wrap-text.js': [
-    ['const cache = {};', 'let cache = {}; let entries = 0;'],
-    [
-      'cache[cacheKey] = wrappedText;',
-      `if (++entries > ${LIMIT}) [cache, entries] = [{}, 1]; cache[cacheKey] = wrappedText;`,
-    ],
-  ],
-  // The others only save work for each cell. `Intl.Segmenter` takes microseconds for a character.
+  // `Intl.Segmenter` takes microseconds for a character.
   'string-width/index.js': [['/^[\\u0020-\\u007E]*$/', `/^[${NARROW}]*$/`]],
   '@alcalzone/ansi-tokenize/build/tokenize.js': [
     [
@@ -26,14 +15,10 @@ const PATCHES = {
       `of /^[\\x1b${NARROW}]*$/.test(str) ? str.split('').map((segment, index) => ({ segment, index })) : segmenter.segment(str)`,
     ],
   ],
-  // Cells share their list of styles, so only a change of the list needs a comparison.
+  // Cells share their list of styles, so that equal styles are quick to compare.
   '@alcalzone/ansi-tokenize/build/styledChars.js': [
     ['...token,', 'type: "char", value: token.value, fullWidth: token.fullWidth,'],
     ['styles: [...codes],', 'styles: codes,'],
-    [
-      'else {',
-      'else if (chars[i - 1].styles !== char.styles && chars[i - 1].styles.length + char.styles.length > 0) {',
-    ],
   ],
 };
 
@@ -43,16 +28,15 @@ const PATCHED = new RegExp(
 );
 
 /**
- * An esbuild plugin that bounds Ink's caches and makes painting a frame cheaper.
- * `test/e2e/tui/ink-patches.long.test.ts` fails if it changes what Ink draws, or if a new Ink makes
- * the bounds needless or ineffective.
+ * An esbuild plugin that makes painting a frame cheaper.
+ * `test/e2e/tui/ink-patches.long.test.ts` fails if it changes what Ink draws.
  */
 export const inkPatches = {
   name: 'ink-patches',
   setup({ onLoad }) {
     onLoad({ filter: PATCHED }, ({ path }) => {
-      // It has its own, older copy of string-width.
-      if (path.includes('wrap-ansi')) return undefined;
+      // kv's own copy is a later release, and `textWidth` skips it for these characters.
+      if (path === OWN_STRING_WIDTH) return undefined;
       let contents = readFileSync(path, 'utf8');
       for (const [old, patched] of PATCHES[PATCHED.exec(path)[1].replaceAll('\\', '/')]) {
         if (!contents.includes(old)) throw new Error(`${path} has changed: it has no "${old}"`);

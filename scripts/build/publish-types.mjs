@@ -77,14 +77,12 @@ function exportOf({ name, file }, path, names) {
 }
 
 function portable(text) {
-  return (
-    text
-      // A private member would make a class of kv differ from the same class of kv-client.
-      .replace(/^ *#private;\n/gm, '')
-      // TypeScript knows `await using` from 5.2 on.
-      .replace(
-        /^(?:\/\/ @ts-ignore\n)?(.*(?:lib="esnext\.disposable"|\[Symbol\.asyncDispose\]\())/gm,
-        '// @ts-ignore\n$1',
-      )
-  );
+  return text
+    // A private member would make a class of kv differ from the same class of kv-client.
+    .replace(/^ *#private;\n/gm, '')
+    // TypeScript knows `await using` from 5.2 on.
+    .replace(
+      /^(?:\/\/ @ts-ignore\n)?(.*(?:lib="esnext\.disposable"|\[Symbol\.asyncDispose\]\())/gm,
+      '// @ts-ignore\n$1',
+    );
 }

@@ -25,7 +25,7 @@ const tool = (path, ...args) => [
 ];
 const LINT = tool('eslint/bin/eslint.js', '--no-warn-ignored');
 const TYPED_LINT = tool('oxlint/bin/oxlint', '--no-error-on-unmatched-pattern');
-const LAYERS = tool('dependency-cruiser/bin/dependency-cruise.mjs');
+const LAYERS = tool('dependency-cruiser/bin/dependency-cruiser.mjs');
 const FORMAT = tool('oxfmt/bin/oxfmt', '--check', '--no-error-on-unmatched-pattern');
 const TYPES = tool(
   'typescript-native/bin/tsc',

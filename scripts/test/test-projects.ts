@@ -14,8 +14,6 @@ const SHORT_RUN_FLAGS = [
   '--no-flush-bytecode',
   '--min-semi-space-size=64',
   '--initial-old-space-size=768',
-  // Later releases have a cheaper compiler for warm code, and lack this flag.
-  ...(process.version.startsWith('v20.') ? ['--interrupt-budget=300000'] : []),
 ];
 const SHORT: Options = {
   ...SHARED,

@@ -5,12 +5,6 @@ const CHOSEN = /^--(?:no[-_]?)?single[-_]threaded/;
 /** A path such as that of a shell's `<(...)`. */
 const OPEN_DESCRIPTOR = /\/(?:dev|proc\/self)\/fd\//;
 
-/** What the types of Node.js 20 lack, or promise wrongly. */
-type LaterProcess = Omit<NodeJS.Process, 'permission'> & {
-  readonly execve?: (file: string, args: readonly string[], env: NodeJS.ProcessEnv) => never;
-  readonly permission?: unknown;
-};
-
 /**
  * Returns the V8 flags that this process lacks for its cores. On one core, V8's helper threads delay
  * requests more than the garbage collection itself (ADR 0015).
@@ -22,13 +16,14 @@ export function oneCoreFlags(): readonly string[] {
 /**
  * Starts this program again with `oneCoreFlags`, which only the command line can set. It keeps its
  * process id, but only the standard descriptors. Returns if it needs others, or if Node.js cannot do
- * that: before 22.15, and under its permission model.
+ * that: on Windows, and under its permission model.
  */
 export function restartForOneCore(): void {
-  const { execve, execPath, execArgv, argv, env, channel, permission } = process as LaterProcess;
-  if (execve === undefined || process.platform === 'win32' || permission !== undefined) return;
+  const { execPath, execArgv, argv, env, channel } = process;
+  if (process.platform === 'win32' || Object.hasOwn(process, 'permission')) return;
   const words = [...argv, ...Object.values(env)];
   if (channel !== undefined || words.some((word = '') => OPEN_DESCRIPTOR.test(word))) return;
   const flags = oneCoreFlags();
-  if (flags.length > 0) execve(execPath, [execPath, ...execArgv, ...flags, ...argv.slice(1)], env);
+  if (flags.length > 0)
+    process.execve?.(execPath, [execPath, ...execArgv, ...flags, ...argv.slice(1)], env);
 }

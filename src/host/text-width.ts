@@ -3,8 +3,6 @@ import stringWidth from 'string-width';
 
 /** Characters known to be one cell wide: Latin letters, and our own punctuation, arrows and boxes. */
 const NARROW = /^[\x20-\x7e·\u00c0-\u024f…←-↓─-▟▲▼]*$/;
-/** On Node.js 20, segmenting takes quadratic time, so long text is split in windows of this length. */
-const WINDOW_LENGTH = 256;
 const MAX_CACHED_WIDTHS = 4096;
 /**
  * Characters that join the one before, but get their own cell in a terminal: spacing vowel signs, and
@@ -88,17 +86,7 @@ function fittingStart(text: string, width: number): string {
 /** Yields the characters that a reader sees. A flag, for example, is two code points. */
 function* charactersOf(text: string): Generator<string> {
   segmenter ??= new Intl.Segmenter();
-  for (let at = 0; at < text.length;) {
-    const splitsPair = (text.codePointAt(at + WINDOW_LENGTH - 1) ?? 0) > 0xffff;
-    const end = at + WINDOW_LENGTH + (splitsPair ? 1 : 0);
-    const characters = Array.from(segmenter.segment(text.slice(at, end)), (one) => one.segment);
-    // The last one may continue in the next window.
-    if (end < text.length && characters.length > 1) characters.pop();
-    for (const character of characters) {
-      at += character.length;
-      yield character;
-    }
-  }
+  for (const { segment } of segmenter.segment(text)) yield segment;
 }
 
 function cellsOf(character: string): number {

@@ -17,7 +17,7 @@ import { formatDuration } from '../stdx/duration.js';
 import { namesText } from '../stdx/wording.js';
 import type { HashTree } from '../store/api/access.js';
 import type { AdminService } from './admin/admin-service.js';
-import { paceCompiler, type Optimiser } from './admission/compiler-pace.js';
+import { paceCompiler } from './admission/compiler-pace.js';
 import type { BackupService } from './backup/backup-service.js';
 import type { RestoreService } from './backup/restore-service.js';
 import { RestoreSteps } from './backup/restore-steps.js';
@@ -220,9 +220,9 @@ export class KvNode {
   }
 
   /** Makes the optimising compiler yield to this node's requests, until the node stops. */
-  paceCompiler(optimiser: Optimiser): void {
+  paceCompiler(allow: (isAllowed: boolean) => void): void {
     const { replica } = this.#services.data;
-    paceCompiler({ ...this.#context, ...optimiser, served: () => replica.served() });
+    paceCompiler({ ...this.#context, allow, served: () => replica.served() });
   }
 
   /** Says why the node seems cut off from its data centre, if it does. */

@@ -19,7 +19,7 @@ export function listAt<K, V>(lists: Map<K, V[]>, key: K): V[] {
   return getOrAdd(lists, key, () => []);
 }
 
-/** Groups items by key, both in their original order. Node.js 20 has no `Map.groupBy`. */
+/** Groups items by key, both in their original order. The library also runs where `Map.groupBy` is missing. */
 export function groupBy<K, V>(items: Iterable<V>, keyOf: (item: V) => K): Map<K, V[]> {
   const groups = new Map<K, V[]>();
   for (const item of items) listAt(groups, keyOf(item)).push(item);

@@ -96,8 +96,6 @@ export function dropEntry(
   expected: StaleEntry & Pick<Swap, 'deadlineMs' | 'refuses'>,
 ): Promise<ApplyOutcome> {
   const { deadlineMs, refuses } = expected;
-  // Avoid `{ ...key, more }`: in Node.js 20, each property after a spread costs microseconds and
-  // leaves garbage that survives a collection.
   const change = { expected, by: undefined, deadlineMs, refuses, ...decodeDataKey(dataKey) };
   return swapCopy(store, change);
 }

@@ -84,6 +84,7 @@ export async function runDashboard(source: TickSource, options: DashboardOptions
       stdin: options.stdin,
       stdout: terminal.output,
       stderr: options.stderr,
+      interactive: true,
       incrementalRendering: true,
       isScreenReaderEnabled: isSpoken,
       onRender: terminal.rendered,

@@ -22,7 +22,7 @@ interface Cruise {
 
 /** Checks a tree against the layer rules, as `npm run check` does. */
 async function cruise(cwd: string, ...folders: readonly string[]): Promise<Cruise> {
-  const depcruise = join(root, 'node_modules/dependency-cruiser/bin/dependency-cruise.mjs');
+  const depcruise = join(root, 'node_modules/dependency-cruiser/bin/dependency-cruiser.mjs');
   const config = join(root, '.dependency-cruiser.cjs');
   const args = [depcruise, '--config', config, '--output-type', 'json', ...folders];
   const { stdout } = await run(process.execPath, args, { cwd, maxBuffer: 64 * 1024 * 1024 });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { encodeDataKey } from '../../src/core/version/data-key.js';
 import type { RecordContent } from '../../src/core/version/record.js';
 import type { Version } from '../../src/core/version/version.js';

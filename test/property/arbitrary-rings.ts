@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Replication } from '../../src/core/ring/placement.js';
 import type { RingMember } from '../../src/core/ring/ring.js';
 import { SLOT_COUNT, SLOT_SIZE } from '../../src/core/ring/token.js';

@@ -25,7 +25,10 @@ it.each([
   ['npm', 'install --engine-strict --prefix'],
   // Yarn would reuse an earlier package with the same version.
   ['node_modules/.bin/yarn', 'add --cache-folder CACHE --cwd'],
-  ['node_modules/.bin/pnpm', 'add --config.engine-strict=true --store-dir CACHE --dir'],
+  [
+    'node_modules/.bin/pnpm',
+    'add --ignore-scripts --config.engine-strict=true --store-dir CACHE --dir',
+  ],
 ])('%s installs a kv that runs scripts', { timeout: 300_000 }, async (program, words) => {
   const app = join(stage.dir, program.replaceAll(/\W/g, ''));
   mkdirSync(app);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 /**
  * Chooses the property cases, the simulator's seeds and the crash points. Its default is fixed, so

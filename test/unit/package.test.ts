@@ -45,7 +45,7 @@ it('admits only versions of Node.js that all its dependencies admit', () => {
     { length: 1000 },
     (_, i) => `${Math.floor(i / 30)}.${i % 30}.0`,
   ).filter((version) => satisfies(version, own.engines.node));
-  expect(admitted).toEqual(expect.arrayContaining(['20.19.0', '22.12.0', '24.0.0', '26.0.0']));
+  expect(admitted[0]).toBe('26.0.0');
   const stricter = Object.entries(packages).filter(
     ([, { dev, engines }]) =>
       dev !== true && !admitted.every((version) => satisfies(version, engines?.node ?? '*')),

@@ -16,7 +16,7 @@ const INTERNALS = [
       'server/grpc/access-gate.ts': '.register',
     },
   },
-  { name: '@oclif/core', version: '4.14.0', uses: { 'cli/base-command.ts': '_run' } },
+  { name: '@oclif/core', version: '5.1.20', uses: { 'cli/base-command.ts': '_run' } },
   {
     name: 'prom-client',
     version: '15.1.3',

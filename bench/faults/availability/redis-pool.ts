@@ -32,7 +32,7 @@ export class RedisConnection {
     const decoder = new ReplyDecoder();
     let cause = 'the listener closed the connection without a reply';
     this.#socket = connect({ noDelay: true, ...endpointOf(server.addresses.redis ?? '') })
-      .on('data', (bytes) => {
+      .on('data', (bytes: Buffer) => {
         decoder.add(bytes);
         for (const reply of decoder.replies.splice(0))
           this.#waiting.shift()?.(errorOf(reply) ?? reply);

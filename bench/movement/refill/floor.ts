@@ -94,7 +94,10 @@ async function send(stream: ServerHttp2Stream): Promise<void> {
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
-  const server = createServer({ settings }).on('stream', (stream) => void send(stream));
+  const server = createServer({ settings }).on(
+    'stream',
+    (stream: ServerHttp2Stream) => void send(stream),
+  );
   await once(server.listen(0, '127.0.0.1'), 'listening');
   process.on('disconnect', () => process.exit()).send?.((server.address() as AddressInfo).port);
 }

@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { connect, createServer } from 'node:http2';
+import { connect, createServer, type ServerHttp2Stream } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import type { Duplex } from 'node:stream';
 
@@ -81,7 +81,7 @@ export class FloorLink {
 export async function listen(handler: Handler): Promise<number> {
   const server = createServer({ settings: SETTINGS })
     .on('session', (session) => session.setLocalWindowSize(WINDOW_BYTES))
-    .on('stream', (stream) => {
+    .on('stream', (stream: ServerHttp2Stream) => {
       stream.respond({ ':status': 200 });
       new FloorLink(stream, handler);
     });

@@ -57,6 +57,6 @@ export default class DevSupervise extends BaseCommand {
 function report(message: UpReport): void {
   if (process.send === undefined) return;
   process.send(message, () => {
-    if (process.connected) process.disconnect();
+    if (process.connected) process.disconnect?.();
   });
 }

@@ -68,7 +68,7 @@ export function authorityOf(leaf: DetailedPeerCertificate, ca: string): string |
 
 /** Returns the parts of a certificate's subject and issuer. */
 export function fieldsOf(certificate: X509Certificate): PeerCertificate {
-  // In Node.js 20, `toLegacyObject` leaves node:tls half loaded unless it was loaded before. A bundler
+  // `toLegacyObject` leaves node:tls half loaded unless it was loaded before. A bundler
   // would drop a bare import.
   process.getBuiltinModule('node:tls');
   return certificate.toLegacyObject();

@@ -141,6 +141,6 @@ function newKeys(): Promise<webcrypto.CryptoKeyPair> {
 function pemOf(certificate: x509.X509Certificate, keys: webcrypto.CryptoKeyPair): KeyPair {
   return {
     cert: `${certificate.toString('pem')}\n`,
-    key: KeyObject.from(keys.privateKey).export({ type: 'pkcs8', format: 'pem' }).toString(),
+    key: KeyObject.from(keys.privateKey).export({ type: 'pkcs8', format: 'pem' }),
   };
 }

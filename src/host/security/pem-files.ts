@@ -37,7 +37,7 @@ export function certificatesPem(certificates: readonly X509Certificate[]): strin
 }
 
 export function keyPem(key: KeyObject): string {
-  return key.export({ type: 'pkcs8', format: 'pem' }).toString();
+  return key.export({ type: 'pkcs8', format: 'pem' });
 }
 
 /** Removes the indents and empty lines that pasting adds, which OpenSSL rejects. */

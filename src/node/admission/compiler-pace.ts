@@ -4,15 +4,9 @@ import type { ProcessFacts } from '../../env/process-facts.js';
 import type { TaskGroup } from '../../env/task-group.js';
 import type { ThreadProbe } from '../../env/thread-probe.js';
 
-/** The runtime's optimising compiler. */
-export interface Optimiser {
-  /** Stops or resumes its new jobs. */
+interface CompilerPaceParts {
+  /** Stops or resumes the new jobs of the runtime's optimising compiler. */
   readonly allow: (isAllowed: boolean) => void;
-  /** It runs freely until the node has served this many requests. */
-  readonly freeRequests: number;
-}
-
-interface CompilerPaceParts extends Optimiser {
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly tasks: TaskGroup;
   readonly facts: Pick<ProcessFacts, 'loopBusyMs'>;
@@ -59,7 +53,7 @@ export function paceCompiler(parts: CompilerPaceParts): void {
     last = now;
     hold(false);
     if (perMs('waitMs') >= SCARCE.share) scarceUntilMs = now.atMs + SCARCE.forMs;
-    if (now.served < parts.freeRequests || 1000 * perMs('served') >= FREE_RATE) return;
+    if (1000 * perMs('served') >= FREE_RATE) return;
     if (now.atMs > scarceUntilMs || 1000 * perMs('served') < LIMITS.clientRequests) return;
     // Waits do not count as load, or the compiler would earn more time by causing them.
     const busy = Math.max(0, perMs('busyMs') - perMs('waitMs')) / (1 - perMs('waitMs'));

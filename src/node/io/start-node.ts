@@ -14,7 +14,7 @@ import { collectProcessMetrics } from '../../server/metrics/process-metrics.js';
 import { PrometheusMetrics } from '../../server/metrics/prometheus-metrics.js';
 import { holdStopSignals } from '../../server/process/daemon.js';
 import { notifySystemd } from '../../server/process/notify-systemd.js';
-import { OPTIMISER } from '../../server/process/optimiser.js';
+import { allowOptimiser } from '../../server/process/optimiser.js';
 import type { PinoLogger } from '../../server/process/pino-logger.js';
 import { NodeProcessFacts } from '../../server/process/process-facts.js';
 import { reportDroppedLines } from '../../server/process/process-log.js';
@@ -246,7 +246,7 @@ function serve(parts: {
     if (config.readyFile !== undefined) writeReadyFile(config.readyFile, ready);
     whenServingPeers(node, () => notifySystemd(log));
   };
-  if (config.backgroundThreads === 'yield') node.paceCompiler(OPTIMISER);
+  if (config.backgroundThreads === 'yield') node.paceCompiler(allowOptimiser);
   const warmUp = node.warmUp(config.warmUpMs, tasks.signal);
   if (warmUp === undefined) reportReady();
   else

@@ -19,8 +19,7 @@ export function tuneHeap(growingPercent = GROWING_PERCENT): void {
   // old generation, where they also keep their buffers alive.
   v8.setFlagsFromString('--no-allocation-site-pretenuring');
   // The collections that shrink an idle heap also discard the request path's compiled code.
-  // bin/servers.js holds them back on Node.js 20, which lacks this flag.
-  if (parseInt(process.versions.node) >= 22) v8.setFlagsFromString('--memory-reducer-gc-count=0');
+  v8.setFlagsFromString('--memory-reducer-gc-count=0');
   v8.setFlagsFromString('--no-flush-bytecode');
   // Little survives a scavenge, and on busy cores it would wait for its helper threads.
   v8.setFlagsFromString('--no-parallel-scavenge');

@@ -1,5 +1,5 @@
 import type { ReadStream, WriteStream } from 'node:tty';
-import { joinCells, textWidth } from '../../host/text-width.js';
+import { joinCells } from '../../host/text-width.js';
 import type { Size } from '../state/state.js';
 import { withCutMarks, type Theme } from './theme.js';
 
@@ -10,8 +10,6 @@ const ERASE_ALL = '\x1b[2J\x1b[H';
 // The terminal shows everything between these at once.
 const BEGIN = '\x1b[?2026h';
 const END = '\x1b[?2026l';
-/** How Ink replaces a row: it goes to the first column, writes, and erases the rest. */
-const REPLACED_ROW = /(\x1b\[1G[^\n]*)\x1b\[K/g;
 
 export interface TerminalParts {
   readonly stdin: Pick<ReadStream, 'isRaw' | 'setRawMode'>;
@@ -40,10 +38,13 @@ export class Terminal {
   constructor(parts: TerminalParts) {
     this.#parts = parts;
     const size = (): Size => this.size();
-    // The stream has no `rows`, because Ink 6 clears the terminal for each frame that fills them.
+    // The stream is no TTY, because Ink would then clear the screen and move the cursor by itself.
     const output = {
       get columns() {
         return size().columns;
+      },
+      get rows() {
+        return size().rows;
       },
       write: (text: string) => this.#write(text),
       on: () => output,
@@ -87,9 +88,10 @@ export class Terminal {
     if (this.#batch !== undefined) this.#batch.push(text);
     if (this.#batch !== undefined || !this.#entered || this.#isGarbled || text === '') return;
     const { stdout, theme, isSpoken } = this.#parts;
+    // A line feed after the last row would scroll.
     const frame = isSpoken
       ? joinCells(text)
-      : BEGIN + fitted(withCutMarks(joinCells(text), theme), this.size()) + END;
+      : BEGIN + withCutMarks(joinCells(text), theme).replace(/\n$/, '') + END;
     if (stdout.write(frame) || this.#isBusy) return;
     this.#isBusy = true;
     stdout.once('drain', () => {
@@ -160,18 +162,6 @@ export class Terminal {
     stdout.on('resize', resized);
     return () => stdout.off('resize', resized);
   }
-}
-
-/**
- * Adapts Ink's output to a frame that reaches the edges of the screen.
- *
- * A line feed after the last row would scroll. After a row of full width, the cursor stays on the
- * last cell, so erasing the rest would clear that cell.
- */
-function fitted(output: string, { columns }: Size): string {
-  return output
-    .replace(REPLACED_ROW, (erasing, row: string) => (textWidth(row) < columns ? erasing : row))
-    .replace(/\n$/, '');
 }
 
 type Listener = (warning: Error) => void;

@@ -52,7 +52,7 @@ describe('a command in the background', () => {
       const repeated: string[] = [];
       for (const line of LINES) {
         shell.stdin.write(`${line}\n`);
-        const next = (await received.next()) as IteratorResult<string, undefined>;
+        const next = await received.next();
         if (next.done === true) break;
         repeated.push(next.value);
       }

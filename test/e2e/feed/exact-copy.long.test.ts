@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { exportPages, exportWriter } from '../../../src/cli/data/export.js';
 import { ImportParts } from '../../../src/cli/data/import-parts.js';
@@ -112,7 +112,7 @@ const anyRound = fc.array(anyWrite, { minLength: 15, maxLength: 30 });
 it.each(NAMESPACE_MODES)(
   'a copy in %s mode ends like its source, by export, feed and mirror',
   async (mode) => {
-    const copies = fc.asyncProperty(
+    const copies = fc.property(
       fc.tuple(anyRound, anyRound),
       fc.constantFrom(...FILE_FORMATS),
       async (rounds, format) => {

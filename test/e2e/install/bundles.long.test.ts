@@ -13,8 +13,6 @@ const root = fileURLToPath(new URL('../../..', import.meta.url));
 it('a server is built with compiled code that V8 accepts', () => {
   const check = `
     import { codeCacheOf, loadCompiled } from './bin/bundled-commands.mjs';
-    import servers from './bin/servers.js';
-    servers.delayMemoryReducer();
     console.log(loadCompiled('dist/servers.cjs', 'dist/' + codeCacheOf('servers.cjs')).cachedDataRejected);`;
   const args = ['--input-type=module', '-e', check];
 

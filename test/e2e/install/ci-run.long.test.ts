@@ -28,7 +28,7 @@ function project(): {
   write('.ci/run', readFileSync(join(ROOT, '.ci/run'), 'utf8'));
   write('.gitignore', '/.cache/\n');
   write('../shared/compat/all.mjs', '');
-  for (const path of ['../bin/npm', '../bin/npx', '../bin/node', '.cache/node24/bin/node'])
+  for (const path of ['../bin/npm', '../bin/npx', '../bin/node', '.cache/node20/bin/node'])
     write(path, TOOL);
   for (const name of ['deploy', 'redis', 's3'])
     write(`scripts/install/install-${name}-tools.sh`, TOOL);
@@ -51,12 +51,12 @@ const stepsOf = ({ stdout }: { stdout: string }): string[] =>
 
 const firstLine = ({ stdout }: { stdout: string }): string => stdout.split('\n')[0]!;
 
-it('passes in a row run each share of the plan once, and one of them Node.js 24', () => {
+it('passes in a row run each share of the plan once, and the client on Node.js 20 each time', () => {
   const { run } = project();
   const shares = Array.from({ length: SHARES }, (_, i) => i + 1);
   const runs = shares.map(() => run());
   expect(runs.map((one) => Number(firstLine(one).at(-1))).sort((a, b) => a - b)).toEqual(shares);
-  expect(runs.filter(({ stdout }) => stdout.includes('[node-24]'))).toHaveLength(1);
+  expect(runs.filter(({ stdout }) => stdout.includes('[node-20]'))).toHaveLength(SHARES);
   expect(run([String(SHARES + 1)]).status).toBe(2);
 });
 
@@ -113,7 +113,7 @@ it('only all skips steps', () => {
   const { run, rerun } = project();
   const all = stepsOf(run(['all']));
   expect(stepsOf(rerun([String(SHARES)]))).toEqual(all);
-  expect(stepsOf(rerun())).toEqual(expect.arrayContaining(all.filter((one) => one !== 'node-24')));
+  expect(stepsOf(rerun())).toEqual(expect.arrayContaining(all));
   expect(stepsOf(rerun(['check']))).toEqual(['check']);
 });
 

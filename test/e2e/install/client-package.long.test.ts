@@ -18,6 +18,9 @@ const CREATIONS = (
   ) ?? []
 ).map((line) => line.split(' '));
 
+/** The library supports older releases of Node.js than the server does. `.ci/run` names the oldest. */
+const PROGRAM_NODE = process.env['KV_TEST_PROGRAM_NODE'] ?? process.execPath;
+
 /** Its folder is the project. It lies outside the checkout, so it finds none of kv's dependencies. */
 let stage: Stage;
 let address: string;
@@ -37,8 +40,9 @@ const inProject = (path: string): string => join(stage.dir, path);
 const read = (path: string): string =>
   readFileSync(inProject(`node_modules/kv-client/${path}`), 'utf8');
 
-async function outputOf(...args: readonly string[]): Promise<string> {
-  const end = await finish(stage, [process.execPath, ...args], { KV_ENDPOINTS: address });
+async function outputOf(script: string, ...args: readonly string[]): Promise<string> {
+  const node = script.startsWith(ROOT) ? process.execPath : PROGRAM_NODE;
+  const end = await finish(stage, [node, script, ...args], { KV_ENDPOINTS: address });
   expect(end).toMatchObject({ code: 0, stderr: '' });
   return end.stdout;
 }

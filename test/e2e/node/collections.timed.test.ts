@@ -78,11 +78,13 @@ it('a backlog does not send later requests to the old generation', async () => {
 });
 
 it('V8 does not start to shrink the heap of a node, as it does for other programs', async () => {
-  // Later releases may log one look at the heap, after which a reducer that is off does not wait.
-  const [trace, active] = process.version.startsWith('v20.')
-    ? ['gc-verbose', /Memory reducer/]
-    : ['memory-reducer', /Memory reducer: (?:waiting|started)/];
-  const traced = [process.execPath, `--trace-${trace}`, '--gc-memory-reducer-start-delay-ms=1'];
+  // V8 may log one look at the heap, after which a reducer that is off does not wait.
+  const active = /Memory reducer: (?:waiting|started)/;
+  const traced = [
+    process.execPath,
+    '--trace-memory-reducer',
+    '--gc-memory-reducer-start-delay-ms=1',
+  ];
   const other = stage.run([...traced, LAUNCHER, 'status', '-e', node.ready.listen]);
   await other.ended;
   expect(other.stdout).toMatch(active);

@@ -7,11 +7,11 @@ const OPTIMISER = new URL('../../../dist/server/process/optimiser.js', import.me
 /** Returns whether V8 optimised a hot function while it was held, and afterwards. */
 async function optimised(...flags: readonly string[]): Promise<readonly boolean[]> {
   const program = `
-    const { OPTIMISER } = await import(${JSON.stringify(OPTIMISER)});
+    const { allowOptimiser } = await import(${JSON.stringify(OPTIMISER)});
     const numbers = Array.from({ length: 500_000 }, (_, i) => i);
     function hot(sum, i) { return (sum * 31 + i) % 1009; }
     for (const isAllowed of [false, true]) {
-      OPTIMISER.allow(isAllowed);
+      allowOptimiser(isAllowed);
       numbers.reduce(hot);
       %GlobalPrint('PHASE');
     }`;

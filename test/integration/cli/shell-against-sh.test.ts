@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import type { Command } from '@oclif/core';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { Input } from '../../../src/cli/data/input.js';
 import { expandPaths } from '../../../src/cli/shell/expand-paths.js';
@@ -45,7 +45,7 @@ const command = fc
 it('splits a script into commands and words as sh does, wherever its chunks end', async () => {
   const scripts = fc.array(command, { minLength: 150, maxLength: 150 });
   await fc.assert(
-    fc.asyncProperty(scripts, fc.integer({ min: 1, max: 40 }), async (commands, size) => {
+    fc.property(scripts, fc.integer({ min: 1, max: 40 }), async (commands, size) => {
       const bytes = Buffer.from(commands.join(''));
       const chunks = Array.from({ length: Math.ceil(bytes.length / size) }, (_, i) =>
         bytes.subarray(i * size, (i + 1) * size),
@@ -86,7 +86,7 @@ it('expands paths as sh does', async () => {
   const middles = textOf('*', '*', '?', '[ab]', '[!a]', "'*'", '\\*', 'a', '.', '" "', "é\\'", '/');
   const paths = fc.tuple(starts, middles, fc.constantFrom('.csv', '*')).map((all) => all.join(''));
   await fc.assert(
-    fc.asyncProperty(fc.array(paths, { minLength: 25, maxLength: 25 }), async (words) => {
+    fc.property(fc.array(paths, { minLength: 25, maxLength: 25 }), async (words) => {
       expect([await expand(`import ${words.join(' ')}`)]).toEqual(
         wordsInSh(`p ${words.join(' ')}`),
       );

@@ -52,7 +52,7 @@ const { keys } = await issue('CN=any');
 
 async function secret(holder: string, ca: Issued, by = team): Promise<TlsFiles> {
   const { pem } = await issue(`O=test, ${holder}`, by, keys);
-  const key = KeyObject.from(keys.privateKey).export({ type: 'pkcs1', format: 'pem' }).toString();
+  const key = KeyObject.from(keys.privateKey).export({ type: 'pkcs1', format: 'pem' });
   return { ca: ca.pem, cert: pem + by.pem, key };
 }
 

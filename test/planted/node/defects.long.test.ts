@@ -17,7 +17,7 @@ const RUN: Omit<Hunt, 'plant'> = {
 const defect = (): Error => new TypeError("Cannot read properties of undefined (reading 'id')");
 
 describe('the simulator detects an unexpected exception when', () => {
-  let listeners: NodeJS.UnhandledRejectionListener[] = [];
+  let listeners: ((reason: unknown, promise: Promise<unknown>) => void)[] = [];
 
   // Vitest would report the unhandled rejections as test failures.
   beforeEach(() => {

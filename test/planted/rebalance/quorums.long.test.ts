@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import type * as FencingModule from '../../../src/core/rebalance/fencing.js';
 import type * as RequirementModule from '../../../src/node/routing/requirement.js';
@@ -87,15 +87,18 @@ const shortHistories = arbitraryMove.chain((move) => {
 });
 
 /** Whether any of `runs` histories loses a write or reads an older version after a newer one. */
-function isCaught(runs: number): boolean {
-  const { failed } = fc.check(
+function isCaught(runs: number): Promise<boolean> {
+  const checked = fc.assert(
     fc.property(fc.oneof(shortHistories, movingHistories), ({ move, levels, events }) => {
       const model = new MovingModel(move, levels);
       return events.every((event) => model.run(event) === undefined);
     }),
     { numRuns: runs, seed: 7, endOnFailure: true },
   );
-  return failed;
+  return checked.then(
+    () => false,
+    () => true,
+  );
 }
 
 describe('the model of a moving key detects a stale read when', () => {
@@ -104,10 +107,10 @@ describe('the model of a moving key detects a stale read when', () => {
     'the barrier counts the union of old and next owners',
     'a level counts the union of old and next owners',
     'a read asks the old owners only, and writes back to them',
-  ])('%s', (mistake) => {
+  ])('%s', async (mistake) => {
     planted.mistake = mistake;
-    expect(isCaught(20_000)).toBe(true);
+    expect(await isCaught(20_000)).toBe(true);
     planted.mistake = undefined;
-    expect(isCaught(1_000)).toBe(false);
+    expect(await isCaught(1_000)).toBe(false);
   });
 });

@@ -43,7 +43,7 @@ vi.mock('../../../src/core/serial/paxos-rules.js', async (importOriginal) => {
   return { ...original, afterCommit };
 });
 
-let listeners: NodeJS.UnhandledRejectionListener[] = [];
+let listeners: ((reason: unknown, promise: Promise<unknown>) => void)[] = [];
 let failures: string[] = [];
 
 // Vitest would report the unhandled rejections as test failures.

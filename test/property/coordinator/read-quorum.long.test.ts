@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { RecordDigest } from '../../../src/core/messages.js';
 import {
@@ -211,9 +211,9 @@ describe('a read quorum', () => {
     check(scenario, run);
   });
 
-  it('reaches the correct result under any schedule of replies, failures and delays', () => {
+  it('reaches the correct result under any schedule of replies, failures and delays', async () => {
     const ends = new Set<string>();
-    fc.assert(
+    await fc.assert(
       fc.property(scenes, (scenario) => {
         const run = play(scenario);
         ends.add(run.end.kind);
@@ -225,7 +225,7 @@ describe('a read quorum', () => {
     expect([...ends].sort()).toEqual(['agreed', 'differ', 'impossible']);
   });
 
-  it('queries only the replicas it needs, and one for the record, if none fails or is late', () => {
+  it('queries only the replicas it needs, and one for the record, if none fails or is late', async () => {
     const faultFree = scenes.map((scenario): Case => ({
       ...scenario,
       order: Array.from({ length: scenario.replicas }, (_, i) => i),
@@ -237,7 +237,7 @@ describe('a read quorum', () => {
       })),
       choices: scenario.choices.map((each) => ({ ...each, silence: false })),
     }));
-    fc.assert(
+    await fc.assert(
       fc.property(faultFree, (scenario) => {
         const { sent, end } = play(scenario);
         const needed = scenario.requirement.groups.reduce((sum, group) => sum + group.needed, 0);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   holdsWrite,
@@ -62,8 +62,8 @@ function oracle(requirement: Requirement, states: readonly ReplicaWriteState[]):
 }
 
 describe('a write quorum', () => {
-  it('agrees with a brute-force oracle after every reply', () => {
-    fc.assert(
+  it('agrees with a brute-force oracle after every reply', async () => {
+    await fc.assert(
       fc.property(schedules, ({ replicas, requirement, asked, replies, fates }) => {
         const quorum = new WriteQuorum(requirement, replicas);
         asked.forEach((isRequested, replica) => {
@@ -82,8 +82,8 @@ describe('a write quorum', () => {
     );
   });
 
-  it('never revokes an acknowledgement or counts a superseded reply', () => {
-    fc.assert(
+  it('never revokes an acknowledgement or counts a superseded reply', async () => {
+    await fc.assert(
       fc.property(schedules, ({ replicas, requirement, replies, fates }) => {
         const quorum = new WriteQuorum(requirement, replicas);
         for (let i = 0; i < replicas; i++) quorum.begin(i, 'pending');

@@ -1,5 +1,5 @@
 import { parse } from 'csv-parse/sync';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { exportWriter } from '../../../src/cli/data/export.js';
 import { openSource } from '../../../src/cli/data/import-source.js';
@@ -37,7 +37,7 @@ const comparable = ({ key, values }: KeyRecord): unknown => [
 it.each(FILE_FORMATS)('reads back any %s export without options', async (format) => {
   const writer = exportWriter(format, 'shop');
   await fc.assert(
-    fc.asyncProperty(anyRecords, async (records) => {
+    fc.property(anyRecords, async (records) => {
       const body = records.map((record, i) => writer.records([record], i === 0)).join('');
       const source = await openSource(piped(writer.start + body + writer.end, 97), {});
       const back: KeyRecord[] = [];
@@ -51,7 +51,7 @@ it.each(FILE_FORMATS)('reads back any %s export without options', async (format)
 
 it.each(FILE_FORMATS)('reads %s rows that span chunks', async (format) => {
   const writer = exportWriter(format, 'shop');
-  const records = fc.sample(anyRecords, { numRuns: 200 }).flat();
+  const records = (await fc.sample(anyRecords, { numRuns: 200 })).flat();
   const source = await openSource(
     piped(writer.start + writer.records(records, true) + writer.end, 61),
     {},
@@ -61,8 +61,8 @@ it.each(FILE_FORMATS)('reads %s rows that span chunks', async (format) => {
   expect(back.map(comparable)).toEqual(records.map(comparable));
 });
 
-it('exports no cell that a spreadsheet would run', () => {
-  fc.assert(
+it('exports no cell that a spreadsheet would run', async () => {
+  await fc.assert(
     fc.property(anyRecords, (records) => {
       const cells = parse(exportWriter('csv', 'shop').records(records, true)).flat();
       expect(cells.filter((cell) => /^\s*[=+@-]|^[\t\r]/.test(cell))).toEqual([]);

@@ -1,7 +1,7 @@
 import { gzipSync } from 'node:zlib';
 import { parse } from 'csv-parse/sync';
 import { stringify } from 'csv-stringify/sync';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { unlessInvalid } from '../../../src/cli/data/columns.js';
 import { CsvSplitter, type Dialect } from '../../../src/cli/data/csv-splitter.js';
@@ -35,7 +35,7 @@ describe('CSV', () => {
   it('splits any text as csv-parse does, or refuses its quotes', async () => {
     const any = textOf(['a', 'é', ',', ',', '"', '""', ' ', '\n', '\r', '\\'], 14);
     await fc.assert(
-      fc.asyncProperty(any, chunkBytes, async (text, size) => {
+      fc.property(any, chunkBytes, async (text, size) => {
         const options = { record_delimiter: ['\r\n', '\n', '\r'], relax_column_count: true };
         const rows = await split(text, size, PLAIN).catch((error: unknown) => {
           expect(String(error)).toContain('a quote is not closed');
@@ -54,7 +54,7 @@ describe('CSV', () => {
 
   it('reads back what csv-stringify or a writer of escapes wrote', async () => {
     await fc.assert(
-      fc.asyncProperty(table, separator, chunkBytes, async (rows, delimiter, size) => {
+      fc.property(table, separator, chunkBytes, async (rows, delimiter, size) => {
         const escaped = (cell: string): string =>
           cell.replaceAll(new RegExp(`["\\\\\r\n${delimiter}]`, 'gu'), '\\$&');
         const texts = [
@@ -79,7 +79,7 @@ describe('CSV', () => {
     const values = fc.array(awkward, { minLength: 1, maxLength: 4 });
     const typical = fc.constantFrom(',', ';', '\t', '|');
     await fc.assert(
-      fc.asyncProperty(values, typical, fc.boolean(), async (cells, delimiter, header) => {
+      fc.property(values, typical, fc.boolean(), async (cells, delimiter, header) => {
         const columns = ['sku', 'v'];
         const rows = cells.map((cell, i) => [`k${i}`, cell]);
         const text = stringify(rows, { delimiter, header, columns, quoted_match: /\r/ });
@@ -113,7 +113,7 @@ describe('JSON', () => {
   };
   const gaps = fc.array(fc.constantFrom('', '', ' ', '\n', '\r\n\t', '\n  '), { minLength: 1 });
 
-  it('accepts exactly the objects that JSON.parse accepts, with the same fields', () => {
+  it('accepts exactly the objects that JSON.parse accepts, with the same fields', async () => {
     const edit = textOf([...'{}[],:"\\ 01-.eu\t'.split(''), 'null'], 2);
     const edited = fc
       .tuple(fc.dictionary(awkward, value, { maxKeys: 3 }), fc.nat(), fc.nat(2), edit)
@@ -122,7 +122,7 @@ describe('JSON', () => {
         const at = place % json.length;
         return (json.slice(0, at) + text + json.slice(at + length)).toWellFormed();
       });
-    fc.assert(
+    await fc.assert(
       fc.property(edited, (text) => {
         const fields = unlessInvalid(() => new JsonFields(text));
         if (fields === undefined) {
@@ -139,7 +139,7 @@ describe('JSON', () => {
 
   it('finds the same rows in every layout', async () => {
     await fc.assert(
-      fc.asyncProperty(objects, gaps, chunkBytes, async (rows, spaces, size) => {
+      fc.property(objects, gaps, chunkBytes, async (rows, spaces, size) => {
         const each = rows.map((row) => JSON.stringify(row));
         const wrapper = JSON.stringify({ note: '"[', data: { n: [1], rows }, end: {} });
         for (const json of [each.join(''), each.join(), JSON.stringify(rows), wrapper]) {
@@ -155,7 +155,7 @@ describe('JSON', () => {
 
   it('rejects each line that was cut short, and keeps every other', async () => {
     await fc.assert(
-      fc.asyncProperty(objects, fc.array(fc.nat(60)), chunkBytes, async (rows, cuts, size) => {
+      fc.property(objects, fc.array(fc.nat(60)), chunkBytes, async (rows, cuts, size) => {
         const all = [{ sku: 'first' }, ...rows];
         const whole = all.map((row) => JSON.stringify(row));
         const lines = whole.map((json, i) => json.slice(0, (i > 0 && cuts[i]) || undefined));
@@ -178,7 +178,7 @@ it('meets any text with rows or a coded error, whatever its chunks', async () =>
       return (error as KvError).code;
     });
   await fc.assert(
-    fc.asyncProperty(any, chunkBytes, async (text, size) => {
+    fc.property(any, chunkBytes, async (text, size) => {
       expect(await outcome(text, size)).toEqual(await outcome(text, 65_536));
     }),
     RUNS,
@@ -188,7 +188,7 @@ it('meets any text with rows or a coded error, whatever its chunks', async () =>
 it('reads every rejected row of a table back unchanged', async () => {
   const escape = fc.constantFrom(undefined, 'once' as const);
   await fc.assert(
-    fc.asyncProperty(awkward, escape, async (cell, given) => {
+    fc.property(awkward, escape, async (cell, given) => {
       const options = { key: 'sku', value: 'v', escape: given };
       const { table } = await openSource(piped('sku;v\n'), options);
       const text = table.rejectedText({ line: 2, text: '', cells: ['k', cell] }, cell);
@@ -198,9 +198,9 @@ it('reads every rejected row of a table back unchanged', async () => {
   );
 });
 
-it('accepts an expiry exactly if the calendar has it', () => {
+it('accepts an expiry exactly if the calendar has it', async () => {
   const parts = fc.tuple(...[400, 13, 32, 25, 60, 60].map((max) => fc.nat(max)));
-  fc.assert(
+  await fc.assert(
     fc.property(parts, ([years = 0, month = 0, ...rest]) => {
       const later = [month, ...rest].map((part, i) => '--T::'[i]! + String(part).padStart(2, '0'));
       const expiresAt = `${2000 + years}${later.join('')}.000Z`;

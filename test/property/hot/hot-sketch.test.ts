@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { HotSketch, type CountedOperation } from '../../../src/core/hot/hot-sketch.js';
 import type { KeyHeat } from '../../../src/core/hot/key-heat.js';
@@ -43,13 +43,13 @@ describe('the sketch of hot keys', () => {
     expect(seen).toEqual(['{shop}:balance 5', 'shop 5', '500 operations']);
   });
 
-  it('never overcounts and stays within its error bound, even when hashes collide', () => {
+  it('never overcounts and stays within its error bound, even when hashes collide', async () => {
     const shape = fc.record({
       seed: fc.nat(),
       keys: fc.constantFrom(5, 300, 5000),
       tokens: fc.constantFrom(64, 2 ** 32),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(shape, ({ seed, keys, tokens }) => {
         const random = new SeededRandom(seed);
         const draw = (bound: number): number => random.nextU32() % bound;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { EndpointDelta } from '../../../src/core/messages.js';
 import {
@@ -43,16 +43,16 @@ const anyState = fc
   );
 
 describe('merging endpoint states', () => {
-  it('is commutative', () => {
-    fc.assert(
+  it('is commutative', async () => {
+    await fc.assert(
       fc.property(anyState, anyState, (a, b) => {
         expect(mergeEndpoints(a, b)).toEqual(mergeEndpoints(b, a));
       }),
     );
   });
 
-  it('is associative', () => {
-    fc.assert(
+  it('is associative', async () => {
+    await fc.assert(
       fc.property(anyState, anyState, anyState, (a, b, c) => {
         const left = mergeEndpoints(mergeEndpoints(a, b), c);
         expect(left).toEqual(mergeEndpoints(a, mergeEndpoints(b, c)));
@@ -60,8 +60,8 @@ describe('merging endpoint states', () => {
     );
   });
 
-  it('is idempotent and returns the same object if nothing changed', () => {
-    fc.assert(
+  it('is idempotent and returns the same object if nothing changed', async () => {
+    await fc.assert(
       fc.property(anyState, anyState, (a, b) => {
         const both = mergeEndpoints(a, b);
         expect(mergeEndpoints(both, a)).toBe(both);
@@ -182,8 +182,8 @@ const history = fc.array(
 );
 
 describe('reconciliation by digests and deltas', () => {
-  it('never skips a version, even if messages are truncated or lost', () => {
-    fc.assert(
+  it('never skips a version, even if messages are truncated or lost', async () => {
+    await fc.assert(
       fc.property(history, (steps) => {
         const all = tables();
         // Every state each endpoint has had, by boot.
@@ -216,8 +216,8 @@ describe('reconciliation by digests and deltas', () => {
     );
   });
 
-  it('converges after enough exchanges between all pairs', () => {
-    fc.assert(
+  it('converges after enough exchanges between all pairs', async () => {
+    await fc.assert(
       fc.property(history, (steps) => {
         const all = tables();
         for (const step of steps) {
@@ -243,12 +243,12 @@ describe('reconciliation by digests and deltas', () => {
     );
   });
 
-  it('gives the same table if deltas are reordered or duplicated', () => {
-    fc.assert(
+  it('gives the same table if deltas are reordered or duplicated', async () => {
+    await fc.assert(
       fc.property(
         fc.array(anyState, { maxLength: 8 }),
-        fc.infiniteStream(fc.nat()),
-        (deltas, draw) => {
+        fc.array(fc.nat(), { minLength: 16, maxLength: 16 }),
+        (deltas, places) => {
           const observer = (): EndpointTable => {
             const table = new EndpointTable(newEndpoint({ nodeId: IDS[0]!, boot: 1, nonce: 'n' }));
             table.admitOnly(new Set([NODE]));
@@ -256,7 +256,7 @@ describe('reconciliation by digests and deltas', () => {
           };
           const [inOrder, shuffled] = [observer(), observer()];
           applyDeltas(inOrder, deltas, 0);
-          const keyed = [...deltas, ...deltas].map((delta) => [draw.next().value, delta] as const);
+          const keyed = [...deltas, ...deltas].map((delta, at) => [places[at]!, delta] as const);
           for (const [, delta] of keyed.toSorted(([a], [b]) => a - b))
             applyDeltas(shuffled, [delta], 0);
           expect(shuffled.get(NODE)).toEqual(inOrder.get(NODE));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { canonicalJson } from '../../../src/core/metadata/canonical-json.js';
 import type { ClusterMetadata } from '../../../src/core/metadata/cluster-metadata.js';
@@ -32,8 +32,8 @@ function settle(state: ClusterMetadata): ClusterMetadata {
 }
 
 describe('voters', () => {
-  it('converge on the target through valid entries from any starting set', () => {
-    fc.assert(
+  it('converge on the target through valid entries from any starting set', async () => {
+    await fc.assert(
       fc.property(cluster, cluster, (first, second) => {
         for (const state of [settle(first), settle({ ...second, voters: [idOf(1)] })])
           expect(state.voters).toEqual(targetVoters(state.members));
@@ -41,8 +41,8 @@ describe('voters', () => {
     );
   });
 
-  it('converge on an odd number of normal members after any removals', () => {
-    fc.assert(
+  it('converge on an odd number of normal members after any removals', async () => {
+    await fc.assert(
       fc.property(cluster, fc.array(fc.nat(11), { maxLength: 8 }), (begun, removals) => {
         let state = settle(begun);
         for (const n of removals) {
@@ -60,8 +60,8 @@ describe('voters', () => {
     );
   });
 
-  it('are spread evenly over the data centres that have nodes to spare', () => {
-    fc.assert(
+  it('are spread evenly over the data centres that have nodes to spare', async () => {
+    await fc.assert(
       fc.property(cluster, ({ members }) => {
         const chosen = targetVoters(members);
         const inDc = (dc: string, ids: readonly string[]): number =>
@@ -80,8 +80,8 @@ describe('voters', () => {
 });
 
 describe('cluster metadata', () => {
-  it('round-trips and has a canonical encoding', () => {
-    fc.assert(
+  it('round-trips and has a canonical encoding', async () => {
+    await fc.assert(
       fc.property(cluster, (state) => {
         const bytes = encodeSnapshot(state);
         expect(decodeSnapshot(bytes)).toEqual(state);
@@ -90,8 +90,8 @@ describe('cluster metadata', () => {
     );
   });
 
-  it('caps the replication factor at the node count of each data centre', () => {
-    fc.assert(
+  it('caps the replication factor at the node count of each data centre', async () => {
+    await fc.assert(
       fc.property(cluster, fc.integer({ min: 1, max: 7 }), (state, factor) => {
         const settings = { ...state.settings, defaultReplicationFactor: factor };
         const namespace = state.namespaces[0]!;
@@ -108,7 +108,7 @@ describe('cluster metadata', () => {
 });
 
 describe('canonical JSON', () => {
-  it('round-trips and does not depend on field order', () => {
+  it('round-trips and does not depend on field order', async () => {
     const value = fc.letrec<{ value: unknown }>((tie) => ({
       value: fc.oneof(
         { maxDepth: 3 },
@@ -119,7 +119,7 @@ describe('canonical JSON', () => {
         fc.dictionary(fc.string(), tie('value'), { maxKeys: 4, noNullPrototype: true }),
       ),
     })).value;
-    fc.assert(
+    await fc.assert(
       fc.property(value, (original) => {
         const text = canonicalJson(original);
         expect(JSON.parse(text)).toEqual(original);

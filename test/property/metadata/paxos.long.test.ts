@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { epochOf, logAfter } from '../../../src/core/metadata/metadata-log.js';
 import { PaxosSchedule, type NetworkConditions } from '../../support/metadata/paxos-schedule.js';
@@ -15,8 +15,8 @@ const anyConditions: fc.Arbitrary<NetworkConditions> = fc.record({
 const seeds = fc.integer({ min: 0, max: 0xffff_ffff });
 
 describe('Paxos over one epoch', () => {
-  it('decides at most one value, even if proposers reuse ballots and decisions are not broadcast', () => {
-    fc.assert(
+  it('decides at most one value, even if proposers reuse ballots and decisions are not broadcast', async () => {
+    await fc.assert(
       fc.property(seeds, fc.integer({ min: 3, max: 5 }), (seed, voters) => {
         expect(decideOnce(seed, voters, 3).size).toBeLessThanOrEqual(1);
       }),
@@ -31,8 +31,8 @@ describe('Paxos over one epoch', () => {
 });
 
 describe('Paxos over changing voters', () => {
-  it('never decides two values for an epoch under loss, duplication, delay and crashes', () => {
-    fc.assert(
+  it('never decides two values for an epoch under loss, duplication, delay and crashes', async () => {
+    await fc.assert(
       fc.property(
         seeds,
         fc.integer({ min: 1, max: 5 }),
@@ -45,8 +45,8 @@ describe('Paxos over changing voters', () => {
     );
   });
 
-  it('gives every node the same entries in epoch order', () => {
-    fc.assert(
+  it('gives every node the same entries in epoch order', async () => {
+    await fc.assert(
       fc.property(seeds, (seed) => {
         const schedule = new PaxosSchedule(seed, 5);
         schedule.run(600, storm);
@@ -60,8 +60,8 @@ describe('Paxos over changing voters', () => {
     );
   });
 
-  it('makes progress after any faults once a majority replies', () => {
-    fc.assert(
+  it('makes progress after any faults once a majority replies', async () => {
+    await fc.assert(
       fc.property(seeds, fc.integer({ min: 1, max: 5 }), (seed, count) => {
         const schedule = new PaxosSchedule(seed, count);
         schedule.run(400, storm);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type {
   ClusterMetadata,
@@ -98,7 +98,7 @@ function factsOf(given: Case): HealFacts {
   };
 }
 
-it('removes the dead machine exactly if no hazard is present, and the replicas stay apart', () => {
+it('removes the dead machine exactly if no hazard is present, and the replicas stay apart', async () => {
   const cases = fc.record({
     racks: fc.array(fc.nat(3), { minLength: 3, maxLength: 6 }),
     hazards: fc.subarray(HAZARDS, { maxLength: 2 }),
@@ -108,7 +108,7 @@ it('removes the dead machine exactly if no hazard is present, and the replicas s
     { racks: [0, 0, 0, 0, 0], hazards: [one], hasDeciderRestarted: false },
   ]);
   const spread = (racks: readonly number[]): number => Math.min(3, new Set(racks).size);
-  fc.assert(
+  await fc.assert(
     fc.property<[Case]>(cases, (given) => {
       const { racks, hazards } = given;
       const facts = factsOf(given);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { DEFAULT_NAMESPACE } from '../../../src/core/metadata/namespaces.js';
 import { OwnerMap } from '../../../src/core/rebalance/owners.js';
@@ -15,7 +15,7 @@ const OWN = 'n0';
 it('the search for unowned ranges finds every unowned record and no owned range', async () => {
   const tokens = fc.uniqueArray(keyToken, { maxLength: 60 });
   await fc.assert(
-    fc.asyncProperty(ringCase, tokens, async ({ members, replication }, held) => {
+    fc.property(ringCase, tokens, async ({ members, replication }, held) => {
       const under = await ClearUnderTest.open();
       await Promise.all(held.map((token) => under.put({ token })));
       // A record in another namespace, which sorts after all the others.

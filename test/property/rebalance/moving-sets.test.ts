@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { CountedLevel } from '../../../src/core/consistency-level.js';
 import type { RequirementUse } from '../../../src/node/routing/requirement.js';
@@ -53,8 +53,12 @@ const cases = arbitraryMove.chain((move) =>
 );
 
 /** Checks that every quorum for `use` in `firsts` intersects every read quorum in `seconds`. */
-function meets(firsts: readonly Step[], seconds: readonly Step[], use: RequirementUse): void {
-  fc.assert(
+async function meets(
+  firsts: readonly Step[],
+  seconds: readonly Step[],
+  use: RequirementUse,
+): Promise<void> {
+  await fc.assert(
     fc.property(cases, ({ move, levels, nodes }) => {
       // Reads and their write-backs both use the read level.
       const level = use === 'write' ? levels.write : levels.read;
@@ -71,24 +75,24 @@ function meets(firsts: readonly Step[], seconds: readonly Step[], use: Requireme
 }
 
 describe('while a key moves', () => {
-  it('a write in either step intersects every read before, during and after the move', () => {
-    meets(['write-both', 'read-new'], ['old', 'write-both', 'read-new', 'new'], 'write');
+  it('a write in either step intersects every read before, during and after the move', async () => {
+    await meets(['write-both', 'read-new'], ['old', 'write-both', 'read-new', 'new'], 'write');
   });
 
-  it('an old-ring write intersects write-both reads, and a new-ring write intersects read-new reads', () => {
-    meets(['old'], ['old', 'write-both'], 'write');
-    meets(['new'], ['read-new', 'new'], 'write');
+  it('an old-ring write intersects write-both reads, and a new-ring write intersects read-new reads', async () => {
+    await meets(['old'], ['old', 'write-both'], 'write');
+    await meets(['new'], ['read-new', 'new'], 'write');
   });
 
-  it('a write-both read intersects every read during the move, after it and after a cancellation', () => {
-    meets(['write-both'], ['old', 'write-both', 'read-new', 'new'], 'read');
+  it('a write-both read intersects every read during the move, after it and after a cancellation', async () => {
+    await meets(['write-both'], ['old', 'write-both', 'read-new', 'new'], 'read');
   });
 
-  it('a read-new read intersects every read that is still possible', () => {
-    meets(['read-new'], ['write-both', 'read-new', 'new'], 'read');
+  it('a read-new read intersects every read that is still possible', async () => {
+    await meets(['read-new'], ['write-both', 'read-new', 'new'], 'read');
   });
 
-  it('a write-back intersects every read in every step', () => {
-    meets(['write-both', 'read-new'], ['old', 'write-both', 'read-new', 'new'], 'repair');
+  it('a write-back intersects every read in every step', async () => {
+    await meets(['write-both', 'read-new'], ['old', 'write-both', 'read-new', 'new'], 'repair');
   });
 });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { SlotRun } from '../../../src/core/repair/slot-map.js';
 import { SLOT_SIZE, slotOf } from '../../../src/core/ring/token.js';
@@ -176,7 +176,7 @@ function isWithin(token: number, { from, to }: SlotRun): boolean {
 it('a cleared range leaves no trace and no watermark outlives its records, despite corruption and crashes', async () => {
   let cutOff = 0;
   await fc.assert(
-    fc.asyncProperty(fc.integer(), fc.integer({ min: 3, max: 14 }), async (seed, pages) => {
+    fc.property(fc.integer(), fc.integer({ min: 3, max: 14 }), async (seed, pages) => {
       const under = await ClearUnderTest.open(pages * PAGE_BYTES);
       const run = new Run(seed, under);
       for (let i = 0; i < 120; i++) await run.step();

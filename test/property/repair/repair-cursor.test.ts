@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   cursorAfter,
@@ -39,8 +39,8 @@ const begun = (groups: readonly RepairGroup[]): RepairJobRecord => ({
 const run = fc.array(fc.boolean(), { maxLength: 12 });
 
 describe('a resumed repair', () => {
-  it('covers exactly the unrepaired groups after any number of restarts', () => {
-    fc.assert(
+  it('covers exactly the unrepaired groups after any number of restarts', async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 20 }),
         fc.array(run, { maxLength: 8 }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import type { RepairRequestBody, RepairReply } from '../../../src/core/repair/repair-messages.js';
@@ -60,13 +60,13 @@ function travelled(request: RepairRequestBody): RequestMessage['body'] {
 }
 
 describe('repair messages about parts of slots', () => {
-  it('round-trip', () => {
-    fc.assert(
+  it('round-trip', async () => {
+    await fc.assert(
       fc.property(requests, (request) => {
         expect(repairBodyOf(travelled(request))).toEqual(request);
       }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(replies, (reply) => {
         const message = { hello: undefined, body: repairReplyBody(reply) };
         const { body } = ResponseMessage.decode(ResponseMessage.encode(message).finish());
@@ -165,7 +165,7 @@ async function endOf(replicas: ThreeReplicas): Promise<RangeRepairResult | strin
 describe('a repair that lists parts of slots', () => {
   it('has the same result as one that lists whole slots', async () => {
     await fc.assert(
-      fc.asyncProperty(states, async (state) => {
+      fc.property(states, async (state) => {
         const [inParts, whole] = [await replicasWith(state), await replicasWith(state)];
         whole.listsWhole = true;
         const done = await endOf(inParts);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { leafRunsOf } from '../../../src/core/hash-tree/leaf-runs.js';
 import { DEFAULT_NAMESPACE } from '../../../src/core/metadata/namespaces.js';
@@ -31,15 +31,15 @@ const planned = fc
     return { view, map, nodeIds: members.map(({ nodeId }) => nodeId) };
   });
 
-function forEachPlan(
+async function forEachPlan(
   check: (plan: typeof planned extends fc.Arbitrary<infer T> ? T : never) => void,
-): void {
-  fc.assert(fc.property(planned, check), RUNS);
+): Promise<void> {
+  await fc.assert(fc.property(planned, check), RUNS);
 }
 
 describe('range lookups agree with a walk of the whole ring', () => {
-  it('for the pieces of two rings', () => {
-    forEachPlan(({ view, map }) => {
+  it('for the pieces of two rings', async () => {
+    await forEachPlan(({ view, map }) => {
       const ranges = ownedRanges(view, NAMESPACE);
       const sizes = ranges.map(({ start, end }) => distanceBetween(start, end));
       expect(sizes.reduce((sum, size) => sum + size)).toBe(RING_SIZE);
@@ -47,15 +47,15 @@ describe('range lookups agree with a walk of the whole ring', () => {
     });
   });
 
-  it('for the moving ranges', () => {
-    forEachPlan(({ view }) => {
+  it('for the moving ranges', async () => {
+    await forEachPlan(({ view }) => {
       const moving = ownedRanges(view, NAMESPACE).filter(({ owners }) => isMovingToken(owners));
       expect(movingRanges(view, NAMESPACE).get()).toEqual(moving);
     });
   });
 
-  it("for a node's ranges and its share", () => {
-    forEachPlan(({ view, map, nodeIds }) => {
+  it("for a node's ranges and its share", async () => {
+    await forEachPlan(({ view, map, nodeIds }) => {
       const all = ownedRanges(view, NAMESPACE);
       for (const nodeId of nodeIds) {
         const own = all.filter(({ owners }) => owners.write.includes(nodeId));
@@ -67,8 +67,8 @@ describe('range lookups agree with a walk of the whole ring', () => {
     });
   });
 
-  it("for a node's repair groups", () => {
-    forEachPlan(({ view, nodeIds }) => {
+  it("for a node's repair groups", async () => {
+    await forEachPlan(({ view, nodeIds }) => {
       const all = repairGroups(view, NAMESPACE, {});
       for (const owner of nodeIds)
         expect(repairGroups(view, NAMESPACE, { owner })).toEqual(
@@ -77,8 +77,8 @@ describe('range lookups agree with a walk of the whole ring', () => {
     });
   });
 
-  it('for the repair groups of given slots', () => {
-    forEachPlan(({ view, map }) => {
+  it('for the repair groups of given slots', async () => {
+    await forEachPlan(({ view, map }) => {
       for (const group of repairGroups(view, NAMESPACE, {})) {
         expect(repairGroups(view, NAMESPACE, { within: group.runs })).toEqual([group]);
         for (const { from } of group.runs)

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { JoinShares } from '../../../src/core/ring/join-shares.js';
 import {
@@ -169,8 +169,8 @@ describe('JoinShares', () => {
     );
   }
 
-  it('predicts the same change in imbalance as a full recomputation', () => {
-    fc.assert(
+  it('predicts the same change in imbalance as a full recomputation', async () => {
+    await fc.assert(
       fc.property(joinCase, (join) => {
         const shares = ledgerOf(join);
         const placed: number[] = [];

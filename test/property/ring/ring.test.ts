@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Placement } from '../../../src/core/ring/placement.js';
 import { Ring, type RingMember } from '../../../src/core/ring/ring.js';
@@ -6,8 +6,8 @@ import { distanceBetween, RING_SIZE, SLOT_SIZE } from '../../../src/core/ring/to
 import { naiveReplicas, naiveWalk } from '../../support/ring/naive-ring.js';
 import { keyToken, ringCase, type RingCase } from '../arbitrary-rings.js';
 
-function check(holds: (ring: RingCase, token: number) => void): void {
-  fc.assert(fc.property(ringCase, keyToken, holds), { numRuns: 300 });
+async function check(holds: (ring: RingCase, token: number) => void): Promise<void> {
+  await fc.assert(fc.property(ringCase, keyToken, holds), { numRuns: 300 });
 }
 
 function replicasOf({ members, replication }: RingCase, token: number): readonly RingMember[] {
@@ -24,8 +24,8 @@ function countOf(members: readonly RingMember[], name: (member: RingMember) => s
 }
 
 describe('ranges', () => {
-  it('cover the ring exactly once and contain the tokens that map to them', () => {
-    check(({ members }, token) => {
+  it('cover the ring exactly once and contain the tokens that map to them', async () => {
+    await check(({ members }, token) => {
       const ring = Ring.of(members);
       const sizes = ring.ranges().map(({ start, end }) => distanceBetween(start, end));
       expect(sizes.reduce((sum, size) => sum + size, 0)).toBe(RING_SIZE);
@@ -36,16 +36,16 @@ describe('ranges', () => {
     });
   });
 
-  it('never split a slot', () => {
-    check(({ members }, token) => {
+  it('never split a slot', async () => {
+    await check(({ members }, token) => {
       const ring = Ring.of(members);
       const first = token - (token % SLOT_SIZE);
       expect(ring.rangeIndexOf(first)).toBe(ring.rangeIndexOf(first + SLOT_SIZE - 1));
     });
   });
 
-  it('belong to the node with the next token clockwise', () => {
-    check(({ members }, token) => {
+  it('belong to the node with the next token clockwise', async () => {
+    await check(({ members }, token) => {
       const ring = Ring.of(members);
       expect(ring.members[ring.ownerOfRange(ring.rangeIndexOf(token))]).toEqual(
         naiveWalk(members, token)[0],
@@ -55,15 +55,15 @@ describe('ranges', () => {
 });
 
 describe('replicas', () => {
-  it('match the naive oracle', () => {
-    check(({ members, replication }, token) => {
+  it('match the naive oracle', async () => {
+    await check(({ members, replication }, token) => {
       const placement = Placement.of(Ring.of(members), replication);
       expect(placement.replicaSetOf(token)).toEqual(naiveReplicas(members, token, replication));
     });
   });
 
-  it('are distinct nodes, up to the replication factor or the size of the data centre', () => {
-    check((ring, token) => {
+  it('are distinct nodes, up to the replication factor or the size of the data centre', async () => {
+    await check((ring, token) => {
       const replicas = replicasOf(ring, token);
       expect(new Set(replicas).size).toBe(replicas.length);
       for (const dc of ['east', 'west']) {
@@ -74,8 +74,8 @@ describe('replicas', () => {
     });
   });
 
-  it('span as many racks and hosts as possible', () => {
-    check((ring, token) => {
+  it('span as many racks and hosts as possible', async () => {
+    await check((ring, token) => {
       const replicas = replicasOf(ring, token);
       for (const dc of ['east', 'west']) {
         const [chosen, eligible] = [inCentre(replicas, dc), inCentre(ring.members, dc)];
@@ -89,16 +89,16 @@ describe('replicas', () => {
     });
   });
 
-  it('and the ring hash do not depend on member order', () => {
-    check((ring, token) => {
+  it('and the ring hash do not depend on member order', async () => {
+    await check((ring, token) => {
       const reversed = { ...ring, members: ring.members.toReversed() };
       expect(replicasOf(reversed, token)).toEqual(replicasOf(ring, token));
       expect(Ring.of(reversed.members).hash).toBe(Ring.of(ring.members).hash);
     });
   });
 
-  it('move only to the new node after a join', () => {
-    check((ring, token) => {
+  it('move only to the new node after a join', async () => {
+    await check((ring, token) => {
       for (const joiner of ring.members) {
         const before = ring.members.filter((member) => member !== joiner);
         if (before.every((member) => member.tokens.length === 0)) continue;
@@ -110,8 +110,8 @@ describe('replicas', () => {
     });
   });
 
-  it('keep their order when the replication factor grows in one data centre', () => {
-    check(({ members }, token) => {
+  it('keep their order when the replication factor grows in one data centre', async () => {
+    await check(({ members }, token) => {
       const east = members.filter((member) => member.dc === 'east' && member.tokens.length > 0);
       if (east.length === 0) return;
       const few = Placement.of(Ring.of(east), { east: 2 }).replicaSetOf(token);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { applied, descriptorOf, largeCluster } from '../../../bench/size/large-cluster.js';
 import { canonicalJson } from '../../../src/core/metadata/canonical-json.js';
@@ -31,9 +31,9 @@ const leaving = fc
     );
   });
 
-it('rings built by interleaved steps and lookups match a naive walk', () => {
+it('rings built by interleaved steps and lookups match a naive walk', async () => {
   const order = fc.array(fc.nat(2), { maxLength: 60, size: 'max' });
-  fc.assert(
+  await fc.assert(
     fc.property(leaving, order, (state, turns) => {
       const view = clusterViewOf(state);
       const tasks = [
@@ -62,8 +62,8 @@ it('rings built by interleaved steps and lookups match a naive walk', () => {
   );
 });
 
-it('a snapshot encoded in steps is the canonical JSON of the state', () => {
-  fc.assert(
+it('a snapshot encoded in steps is the canonical JSON of the state', async () => {
+  await fc.assert(
     fc.property(leaving, (state) => {
       const snapshot = { ...state, clusterName: 'é],"minFormat":' };
       expect(utf8Decode(encodeSnapshot(snapshot))).toBe(

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ERROR_REASONS } from '../../../src/core/error-reasons.js';
 import { ERRORS, KvError, type ErrorCode } from '../../../src/core/errors.js';
 import type { DataReply, DataRequest } from '../../../src/core/messages.js';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import type { DataReply, DataRequest } from '../../../src/core/messages.js';
@@ -78,24 +78,24 @@ function plain(results: readonly OpResult[]): unknown {
 }
 
 describe('session frames', () => {
-  it('round-trip operations', () => {
-    fc.assert(
+  it('round-trip operations', async () => {
+    await fc.assert(
       fc.property(clientOps, (ops) => {
         expect(decodeClientFrame(clientBytes(ops)).ops).toEqual(ops);
       }),
     );
   });
 
-  it('round-trip results', () => {
-    fc.assert(
+  it('round-trip results', async () => {
+    await fc.assert(
       fc.property(opResults, (results) => {
         expect(plain(decodeServerFrame(serverBytes(results)).results)).toEqual(plain(results));
       }),
     );
   });
 
-  it('interoperate with the generated codec in both directions', () => {
-    fc.assert(
+  it('interoperate with the generated codec in both directions', async () => {
+    await fc.assert(
       fc.property(clientOps, opResults, (ops, results) => {
         const rewrittenOps = ClientMessage.encode(ClientMessage.decode(clientBytes(ops))).finish();
         expect(decodeClientFrame(rewrittenOps).ops).toEqual(ops);
@@ -105,8 +105,8 @@ describe('session frames', () => {
     );
   });
 
-  it('never exceed their estimated size', () => {
-    fc.assert(
+  it('never exceed their estimated size', async () => {
+    await fc.assert(
       fc.property(fc.record({ ...numbers, request: clientRequests }), (op) => {
         expect(clientBytes([op]).length).toBeLessThanOrEqual(clientOpBytes(op.request));
       }),
@@ -115,16 +115,16 @@ describe('session frames', () => {
 });
 
 describe('data stream frames', () => {
-  it('round-trip', () => {
-    fc.assert(
+  it('round-trip', async () => {
+    await fc.assert(
       fc.property(dataFrames, (frame) => {
         expect(decodePeerFrame(dataBytes(frame), dataCodec)).toMatchObject(frame);
       }),
     );
   });
 
-  it('interoperate with the generated codec in both directions', () => {
-    fc.assert(
+  it('interoperate with the generated codec in both directions', async () => {
+    await fc.assert(
       fc.property(dataFrames, (frame) => {
         const rewritten = DataMessage.encode(DataMessage.decode(dataBytes(frame))).finish();
         expect(decodePeerFrame(rewritten, dataCodec)).toMatchObject(frame);
@@ -132,8 +132,8 @@ describe('data stream frames', () => {
     );
   });
 
-  it('never exceed their estimated size', () => {
-    fc.assert(
+  it('never exceed their estimated size', async () => {
+    await fc.assert(
       fc.property(dataFrames, ({ requests, replies }) => {
         const foretold =
           requests.reduce((sum, { request }) => sum + dataCodec.requestBytes(request), 0) +
@@ -157,7 +157,7 @@ describe('malformed frames', () => {
     dataFrames.map(dataBytes),
   );
 
-  it.each(Object.entries(readers))('%s throw only BadFrame', (_, read) => {
+  it.each(Object.entries(readers))('%s throw only BadFrame', async (_, read) => {
     const damage = (bytes: Uint8Array): boolean => {
       try {
         read(bytes);
@@ -166,8 +166,8 @@ describe('malformed frames', () => {
         return error instanceof BadFrame;
       }
     };
-    fc.assert(fc.property(fc.uint8Array({ maxLength: 300 }), damage), { numRuns: 2_000 });
-    fc.assert(
+    await fc.assert(fc.property(fc.uint8Array({ maxLength: 300 }), damage), { numRuns: 2_000 });
+    await fc.assert(
       fc.property(frames, fc.nat(), fc.nat(255), (frame, at, mask) => {
         const damaged = Uint8Array.from(frame);
         if (damaged.length > 0) damaged[at % damaged.length]! ^= mask;
@@ -177,8 +177,8 @@ describe('malformed frames', () => {
     );
   });
 
-  it('are always detected when truncated inside an operation', () => {
-    fc.assert(
+  it('are always detected when truncated inside an operation', async () => {
+    await fc.assert(
       fc.property(fc.record({ ...numbers, request: clientRequests }), fc.nat(), (op, at) => {
         const frame = clientBytes([op]);
         const cut = 1 + (at % (frame.length - 1));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import { decodeContext, encodeContext } from '../../../src/core/siblings/context.js';
@@ -81,8 +81,8 @@ const histories = fc.array(steps, { minLength: 3, maxLength: 120, size: 'max' })
 });
 const FEW = { numRuns: 40 };
 
-it('a set holds exactly the values that no write had seen', () => {
-  fc.assert(
+it('a set holds exactly the values that no write had seen', async () => {
+  await fc.assert(
     fc.property(histories, ({ states }) => {
       for (const { set, added, removed } of states)
         expect(visibleValues(set, 0).map(({ value }) => value[0])).toEqual(
@@ -93,8 +93,8 @@ it('a set holds exactly the values that no write had seen', () => {
   );
 });
 
-it('merging is commutative, associative and idempotent', () => {
-  fc.assert(
+it('merging is commutative, associative and idempotent', async () => {
+  await fc.assert(
     fc.property(histories, ({ replicas }) => {
       const [a, b, c] = [replicas[0]!.set, replicas[1]!.set, replicas[2]!.set];
       expect(mergeSets(a, b)).toEqual(mergeSets(b, a));
@@ -104,8 +104,8 @@ it('merging is commutative, associative and idempotent', () => {
   );
 });
 
-it('a set survives encoding, and a truncated one is rejected', () => {
-  fc.assert(
+it('a set survives encoding, and a truncated one is rejected', async () => {
+  await fc.assert(
     fc.property(histories, fc.nat(), ({ replicas }, cut) => {
       const { set } = replicas[0]!;
       fc.pre(set.clock.length > 0);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Fault, ScheduledFault } from '../../../src/sim/faults/fault.js';
 import { namesOf } from '../../../src/sim/faults/machine-list.js';
 import type { Scenario } from '../../../src/sim/faults/scenario.js';

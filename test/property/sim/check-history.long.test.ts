@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { compareVersions } from '../../../src/core/version/version.js';
 import { checkHistory } from '../../../src/sim/check/check-history.js';
@@ -134,9 +134,9 @@ function naiveVersionsBack(key: KeyHistory): ReadonlySet<number> {
 const oneKey = (history: readonly HistoryOperation[]): KeyHistory => byKey(history)[0]!;
 
 describe('the history checker', () => {
-  it('finds no violation in a correct store', () => {
+  it('finds no violation in a correct store', async () => {
     const correct = histories({ operations: 150, readers: 4 }, fc.integer({ min: 1, max: 4 }));
-    fc.assert(
+    await fc.assert(
       fc.property(correct, (history) => {
         const { violations, linearized } = checkHistory(history);
         expect(violations).toEqual([]);
@@ -146,9 +146,9 @@ describe('the history checker', () => {
     );
   });
 
-  it('finds the same lost writes and version regressions as a pairwise comparison', () => {
+  it('finds the same lost writes and version regressions as a pairwise comparison', async () => {
     const correct = histories({ operations: 40, readers: 3 }, fc.integer({ min: 1, max: 3 }));
-    fc.assert(
+    await fc.assert(
       fc.property(spoiled(correct), (history) => {
         const key = oneKey(history);
         expect(seenIn(lostWrites(key))).toEqual(naiveLostWrites(key));
@@ -158,9 +158,9 @@ describe('the history checker', () => {
     );
   });
 
-  it('agrees with a brute-force search on whether a key is linearizable', () => {
+  it('agrees with a brute-force search on whether a key is linearizable', async () => {
     const correct = histories({ operations: 6, readers: 2 }, fc.constant(1));
-    fc.assert(
+    await fc.assert(
       fc.property(spoiled(correct), (history) => {
         const key = oneKey(history);
         fc.pre(isEligible(key));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { linearize } from '../../../src/sim/check/linearizability/linearize.js';
 import type {
@@ -107,16 +107,16 @@ function agrees<Operation>(
 }
 
 describe('linearize', () => {
-  it('agrees with a brute-force search for a register', () => {
+  it('agrees with a brute-force search for a register', async () => {
     const model = registerModel(CONTENTS);
-    fc.assert(
+    await fc.assert(
       fc.property(historiesOf(registerOperations), (history) => agrees(model, history)),
       { numRuns: 5000 },
     );
   });
 
-  it('agrees with a brute-force search for a compare-and-set register', () => {
-    fc.assert(
+  it('agrees with a brute-force search for a compare-and-set register', async () => {
+    await fc.assert(
       fc.property(historiesOf(serialOperations), (history) => agrees(serialModel, history)),
       { numRuns: 5000 },
     );

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import { formatScenario } from '../../../src/sim/faults/format-scenario.js';
@@ -52,8 +52,8 @@ describe('a scenario file', () => {
     });
   });
 
-  it('round-trips any scenario', () => {
-    fc.assert(
+  it('round-trips any scenario', async () => {
+    await fc.assert(
       fc.property(scenarios, (scenario) => {
         const text = formatScenario(scenario);
         expect(parseScenario(text)).toEqual(scenario);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Fault, ScheduledFault } from '../../../src/sim/faults/fault.js';
 import { endOf, machinesOf } from '../../../src/sim/faults/fault-parts.js';
@@ -141,7 +141,7 @@ describe('shrinking a failing scenario', () => {
 
   it('returns a failing scenario within the budget', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.nat(50),
         fc.nat(200),
         fc.array(fc.nat(60), { maxLength: 5 }),
@@ -169,7 +169,7 @@ describe('shrinking a failing scenario', () => {
 
   it('leaves no removable fault, even if failure is not monotonic', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.nat(50), fc.nat(1_000_000), async (seed, salt) => {
+      fc.property(fc.nat(50), fc.nat(1_000_000), async (seed, salt) => {
         const start = heavyScenario(seed);
         // An arbitrary verdict that depends only on the faults and fails for the original.
         const fails = async ({ faults }: Scenario): Promise<boolean> =>

@@ -1,12 +1,12 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ByteCache, cacheHash } from '../../../src/stdx/byte-cache.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 
 describe('a byte cache', () => {
-  it('returns the last value of a key or nothing, even when hashes collide', () => {
+  it('returns the last value of a key or nothing, even when hashes collide', async () => {
     const step = fc.tuple(fc.nat(20), fc.option(fc.uint8Array({ maxLength: 40, size: 'max' })));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 200, size: 'max' }), (steps) => {
         const cache = new ByteCache(1024, 128);
         const model = new Map<number, string | undefined>();

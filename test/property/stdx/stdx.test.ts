@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import {
   compareBytes,
@@ -23,12 +23,12 @@ import { formatSize, parseSize } from '../../../src/stdx/size.js';
 
 const bytes = fc.uint8Array({ maxLength: 60 });
 
-function check<T>(arbitrary: fc.Arbitrary<T>, holds: (value: T) => void): void {
-  fc.assert(fc.property(arbitrary, holds));
+async function check<T>(arbitrary: fc.Arbitrary<T>, holds: (value: T) => void): Promise<void> {
+  await fc.assert(fc.property(arbitrary, holds));
 }
 
-it('byte strings have a total order that matches their hex encoding', () => {
-  check(fc.tuple(bytes, bytes), ([a, b]) => {
+it('byte strings have a total order that matches their hex encoding', async () => {
+  await check(fc.tuple(bytes, bytes), ([a, b]) => {
     const order = Math.sign(compareBytes(a, b));
     expect(order).toBe(-Math.sign(compareBytes(b, a)) + 0);
     const [left, right] = [toHex(a), toHex(b)];
@@ -37,22 +37,22 @@ it('byte strings have a total order that matches their hex encoding', () => {
   });
 });
 
-it('hex and UTF-8 round-trip', () => {
-  check(bytes, (value) => {
+it('hex and UTF-8 round-trip', async () => {
+  await check(bytes, (value) => {
     expect(fromHex(toHex(value))).toEqual(value);
   });
-  check(fc.string({ unit: 'binary' }), (text) => {
+  await check(fc.string({ unit: 'binary' }), (text) => {
     expect(utf8DecodeStrict(utf8Encode(text))).toBe(text);
   });
-  check(bytes, (value) => {
+  await check(bytes, (value) => {
     const text = utf8DecodeStrict(value);
     if (text !== undefined) expect(utf8Encode(text)).toEqual(value);
   });
 });
 
-it('48-bit integers round-trip and sort like their bytes', () => {
+it('48-bit integers round-trip and sort like their bytes', async () => {
   const u48 = fc.integer({ min: 0, max: 2 ** 48 - 1 });
-  check(fc.tuple(u48, u48), ([a, b]) => {
+  await check(fc.tuple(u48, u48), ([a, b]) => {
     const [left, right] = [new Uint8Array(6), new Uint8Array(6)];
     writeU48be(left, 0, a);
     writeU48be(right, 0, b);
@@ -71,16 +71,16 @@ function naiveCrc32c(value: Uint8Array): number {
   return (crc ^ 0xffffffff) >>> 0;
 }
 
-it('a checksum matches the bitwise oracle, computed whole or incrementally', () => {
-  check(fc.tuple(bytes, bytes), ([a, b]) => {
+it('a checksum matches the bitwise oracle, computed whole or incrementally', async () => {
+  await check(fc.tuple(bytes, bytes), ([a, b]) => {
     const whole = concatBytes(a, b);
     expect(crc32c(whole)).toBe(naiveCrc32c(whole));
     expect(crc32c(b, crc32c(a))).toBe(crc32c(whole));
   });
 });
 
-it('a checksum detects every single flipped bit', () => {
-  check(fc.uint8Array({ minLength: 1, maxLength: 12 }), (value) => {
+it('a checksum detects every single flipped bit', async () => {
+  await check(fc.uint8Array({ minLength: 1, maxLength: 12 }), (value) => {
     const sum = crc32c(value);
     for (let bit = 0; bit < 8 * value.length; bit++) {
       value[bit >> 3]! ^= 1 << (bit & 7);
@@ -109,8 +109,8 @@ function onesIn(word: number): number {
   return ones;
 }
 
-it('a heap sorts', () => {
-  check(fc.array(fc.integer()), (items) => {
+it('a heap sorts', async () => {
+  await check(fc.array(fc.integer()), (items) => {
     const heap = new Heap<number>((a, b) => a - b);
     for (const item of items) heap.push(item);
     const popped = Array.from(items, () => heap.pop());
@@ -118,8 +118,8 @@ it('a heap sorts', () => {
   });
 });
 
-it('a queue behaves like an array with push and shift', () => {
-  check(fc.array(fc.option(fc.integer()), { maxLength: 300 }), (steps) => {
+it('a queue behaves like an array with push and shift', async () => {
+  await check(fc.array(fc.option(fc.integer()), { maxLength: 300 }), (steps) => {
     const queue = new FifoQueue<number>();
     const model: number[] = [];
     for (const step of steps) {
@@ -134,17 +134,20 @@ it('a queue behaves like an array with push and shift', () => {
   });
 });
 
-it('a ring buffer keeps the most recent items', () => {
-  check(fc.tuple(fc.integer({ min: 1, max: 8 }), fc.array(fc.integer())), ([capacity, items]) => {
-    const buffer = new RingBuffer<number>(capacity);
-    for (const item of items) buffer.push(item);
-    expect(buffer.toArray()).toEqual(items.slice(-capacity));
-  });
+it('a ring buffer keeps the most recent items', async () => {
+  await check(
+    fc.tuple(fc.integer({ min: 1, max: 8 }), fc.array(fc.integer())),
+    ([capacity, items]) => {
+      const buffer = new RingBuffer<number>(capacity);
+      for (const item of items) buffer.push(item);
+      expect(buffer.toArray()).toEqual(items.slice(-capacity));
+    },
+  );
 });
 
-it('a cache never exceeds its limits or evicts an entry that still fits', () => {
+it('a cache never exceeds its limits or evicts an entry that still fits', async () => {
   const step = fc.record({ key: fc.integer({ min: 0, max: 8 }), size: fc.nat({ max: 12 }) });
-  check(fc.array(step), (steps) => {
+  await check(fc.array(step), (steps) => {
     const cache = new LruCache<number, number>({ maxEntries: 4, maxBytes: 10, sizeOf: (v) => v });
     let model: { readonly key: number; readonly size: number }[] = [];
     for (const { key, size } of steps) {
@@ -161,30 +164,33 @@ it('a cache never exceeds its limits or evicts an entry that still fits', () => 
   });
 });
 
-it('histogram percentiles are accurate to 1 %, and merging loses nothing', () => {
+it('histogram percentiles are accurate to 1 %, and merging loses nothing', async () => {
   const latencies = fc.array(fc.double({ min: 0.001, max: 4_000_000, noNaN: true }), {
     minLength: 1,
     maxLength: 80,
   });
-  check(fc.tuple(latencies, latencies, fc.integer({ min: 0, max: 100 })), ([a, b, percent]) => {
-    const [one, other, both] = [new Histogram(), new Histogram(), new Histogram()];
-    for (const ms of a) one.record(ms);
-    for (const ms of b) other.record(ms);
-    for (const ms of [...a, ...b]) both.record(ms);
-    one.merge(other);
-    expect(one.snapshot()).toEqual(both.snapshot());
-    const sorted = [...a, ...b].sort((x, y) => x - y);
-    const truth = sorted[Math.max(0, Math.ceil((percent / 100) * sorted.length) - 1)]!;
-    expect(Math.abs(both.percentile(percent) - truth)).toBeLessThanOrEqual(truth / 100 + 0.0005);
-  });
+  await check(
+    fc.tuple(latencies, latencies, fc.integer({ min: 0, max: 100 })),
+    ([a, b, percent]) => {
+      const [one, other, both] = [new Histogram(), new Histogram(), new Histogram()];
+      for (const ms of a) one.record(ms);
+      for (const ms of b) other.record(ms);
+      for (const ms of [...a, ...b]) both.record(ms);
+      one.merge(other);
+      expect(one.snapshot()).toEqual(both.snapshot());
+      const sorted = [...a, ...b].sort((x, y) => x - y);
+      const truth = sorted[Math.max(0, Math.ceil((percent / 100) * sorted.length) - 1)]!;
+      expect(Math.abs(both.percentile(percent) - truth)).toBeLessThanOrEqual(truth / 100 + 0.0005);
+    },
+  );
 });
 
-it('a formatted size or duration parses back to nearly the same value', () => {
-  check(fc.double({ min: 0, max: 2 ** 55, noNaN: true }), (size) => {
+it('a formatted size or duration parses back to nearly the same value', async () => {
+  await check(fc.double({ min: 0, max: 2 ** 55, noNaN: true }), (size) => {
     const back = parseSize(formatSize(size)) ?? Number.NaN;
     expect(Math.abs(back - size)).toBeLessThanOrEqual(size * 0.05 + 1);
   });
-  check(fc.integer({ min: 1000, max: 1e11 }), (ms) => {
+  await check(fc.integer({ min: 1000, max: 1e11 }), (ms) => {
     const back = parseDuration(formatDuration(ms)) ?? Number.NaN;
     expect(Math.abs(back - ms)).toBeLessThanOrEqual(ms * 0.06);
   });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import * as hashes from '../../../src/core/hash-tree/leaf-hashes.js';
 import {
@@ -60,8 +60,8 @@ const slots = fc.integer({ min: 0, max: LEAF_COUNT - 1 });
 const nearSlots = fc.integer({ min: -6, max: 6 }).map((at) => (at + LEAF_COUNT) % LEAF_COUNT);
 
 describe('the hash of a record', () => {
-  it('differs if the key, version, value or expiry differs', () => {
-    fc.assert(
+  it('differs if the key, version, value or expiry differs', async () => {
+    await fc.assert(
       fc.property(keyed, keyed, ([keyA, a], [keyB, b]) => {
         const [one, other] = [stored(keyA, a), stored(keyB, b)];
         const same = Buffer.compare(keyA, keyB) === 0 && alike(one, other);
@@ -70,8 +70,8 @@ describe('the hash of a record', () => {
     );
   });
 
-  it('ignores the value of an expiring record, so a sweep does not change it', () => {
-    fc.assert(
+  it('ignores the value of an expiring record, so a sweep does not change it', async () => {
+    await fc.assert(
       fc.property(
         dataKeys,
         contents(),
@@ -119,8 +119,8 @@ function alike(a: StoredRecord, b: StoredRecord): boolean {
 }
 
 describe('a delta', () => {
-  it('holds the XOR of the hashes added to each leaf, and round-trips', () => {
-    fc.assert(
+  it('holds the XOR of the hashes added to each leaf, and round-trips', async () => {
+    await fc.assert(
       fc.property(fc.array(deltas, { maxLength: 30 }), fc.nat(), (added, again) => {
         const twice = added.slice(0, again % (added.length + 1));
         const delta = new TreeDelta();
@@ -136,8 +136,8 @@ describe('a delta', () => {
     );
   });
 
-  it('fails to decode or yields a prefix when truncated', () => {
-    fc.assert(
+  it('fails to decode or yields a prefix when truncated', async () => {
+    await fc.assert(
       fc.property(fc.array(deltas, { minLength: 1, maxLength: 5 }), fc.nat(), (added, cut) => {
         const bytes = encodeDelta(added);
         const short = decodeDelta(bytes.subarray(0, cut % bytes.length));
@@ -150,8 +150,8 @@ describe('a delta', () => {
 });
 
 describe('a page', () => {
-  it('round-trips, and fails to decode at the wrong length', () => {
-    fc.assert(
+  it('round-trips, and fails to decode at the wrong length', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.tuple(fc.nat(PAGE_LEAVES - 1), hash64s), { maxLength: 20 }),
         fc.integer({ min: 0, max: 0xffff_ffff_ffff }),
@@ -170,8 +170,8 @@ describe('a page', () => {
 });
 
 describe('a range of leaves', () => {
-  it('contains exactly the leaves of its tokens, in ring order', () => {
-    fc.assert(
+  it('contains exactly the leaves of its tokens, in ring order', async () => {
+    await fc.assert(
       fc.property(nearSlots, nearSlots, (start, end) => {
         const expected = new Set<number>();
         let at = start;
@@ -188,8 +188,8 @@ describe('a range of leaves', () => {
     );
   });
 
-  it('splits into even pieces that cover it', () => {
-    fc.assert(
+  it('splits into even pieces that cover it', async () => {
+    await fc.assert(
       fc.property(slots, slots, fc.integer({ min: 1, max: 40 }), (start, end, parts) => {
         const runs = leafRunsOf(start * 4096, end * 4096);
         const pieces = splitRuns(runs, parts);
@@ -201,10 +201,10 @@ describe('a range of leaves', () => {
     );
   });
 
-  it('is preserved when its pieces are joined up to a size limit', () => {
+  it('is preserved when its pieces are joined up to a size limit', async () => {
     const ranges = fc.tuple(slots, slots);
     const sizes = fc.integer({ min: 1, max: 50 });
-    fc.assert(
+    await fc.assert(
       fc.property(ranges, sizes, fc.integer({ min: 1, max: 5000 }), ([a, b], parts, max) => {
         const pieces = splitRuns(leafRunsOf(a * 4096, b * 4096), parts);
         const together = joinRuns(pieces, max);
@@ -219,9 +219,9 @@ describe('a range of leaves', () => {
     );
   });
 
-  it('folds into the XOR of its records, whole or in pieces', () => {
+  it('folds into the XOR of its records, whole or in pieces', async () => {
     const tokens = fc.record({ token: fc.integer({ min: 0, max: 15 }), hash: hash64s });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(tokens, { maxLength: 30 }), fc.nat(16), fc.nat(16), (items, a, b) => {
         const [from, to] = [Math.min(a, b), Math.max(a, b)];
         const leaves = hashes.emptyLeaves(16);

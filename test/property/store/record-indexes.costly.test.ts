@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { Prng } from '../../../src/stdx/prng.js';
 import { indexEntries, wantedEntries } from '../../support/store/index-contents.js';
@@ -62,7 +62,7 @@ class Run {
 
 it('the indexes match a scan of the records after any writes, swaps and crashes', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.integer(), async (seed) => {
+    fc.property(fc.integer(), async (seed) => {
       const under = await StoreUnderTest.open();
       const run = new Run(seed, under);
       for (let i = 0; i < 150; i++) await run.step();

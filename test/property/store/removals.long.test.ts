@@ -1,7 +1,7 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { it } from 'vitest';
 import { runRemovals } from '../../support/store/removal-run.js';
 
 it('removed ranges stay removed and later records stay, despite collection, crashes and rebuilds', async () => {
-  await fc.assert(fc.asyncProperty(fc.noShrink(fc.integer()), runRemovals), { numRuns: 12 });
+  await fc.assert(fc.property(fc.noShrink(fc.integer()), runRemovals), { numRuns: 12 });
 });

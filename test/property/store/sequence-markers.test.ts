@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { BatchOperation, Storage } from '../../../src/env/storage.js';
 import { MemoryDisk } from '../../../src/sim/memory-disk.js';
@@ -17,9 +17,9 @@ function applyTo(present: Set<number>, operations: readonly BatchOperation[]): v
   }
 }
 
-it('stored markers stay contiguous across restarts, and a long window shrinks to one', () => {
+it('stored markers stay contiguous across restarts, and a long window shrinks to one', async () => {
   const runs = fc.array(fc.nat(20), { maxLength: 3 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(40), runs, (stored, batchesOfRuns) => {
       const present = new Set(Array.from({ length: stored }, (_, i) => i + 1));
       let last = stored;
@@ -51,7 +51,7 @@ async function storageWith(batches: number, missing: readonly number[]): Promise
 
 it('a complete window reads back, and a batch missing from it is detected', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.integer({ min: 1, max: 40 }), fc.nat(), async (batches, pick) => {
+    fc.property(fc.integer({ min: 1, max: 40 }), fc.nat(), async (batches, pick) => {
       const whole = await readMarkers(await storageWith(batches, []));
       expect(whole.last).toBe(batches);
       const hole = whole.low + (pick % (batches - whole.low + 1));

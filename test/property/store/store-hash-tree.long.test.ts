@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { leafOf } from '../../../src/core/hash-tree/leaf.js';
 import { decodeRecord } from '../../../src/core/version/record-codec.js';
@@ -160,7 +160,7 @@ async function opened(seed: number, cacheBytes: number): Promise<TreeUnderTest> 
 
 it('the hash tree matches the records under any interleaving, corruption and crashes', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.integer(), fc.integer({ min: 3, max: 14 }), async (seed, pages) => {
+    fc.property(fc.integer(), fc.integer({ min: 3, max: 14 }), async (seed, pages) => {
       const under = await opened(seed, pages * PAGE_BYTES);
       const run = new Run(seed, under);
       for (let i = 0; i < 150; i++) await run.step();

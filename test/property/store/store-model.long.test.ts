@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { compareRecords, reconcile } from '../../../src/core/version/reconcile.js';
 import { decodeRecord } from '../../../src/core/version/record-codec.js';
@@ -163,7 +163,7 @@ function heldBy(outcome: ReadOutcome): StoredRecord | undefined {
 
 it('the store matches the model under any interleaving and crashes', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.integer(), async (seed) => {
+    fc.property(fc.integer(), async (seed) => {
       const under = await StoreUnderTest.open();
       const run = new Run(seed, under);
       for (let i = 0; i < 150; i++) await run.step();
@@ -176,7 +176,7 @@ it('the store matches the model under any interleaving and crashes', async () =>
 
 it('only a repair write replaces a corrupt record, in any mix of writes', async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(fc.record({ ms: fc.integer({ min: 1, max: 9 }), repair: fc.boolean() }), {
         minLength: 1,
         maxLength: 8,

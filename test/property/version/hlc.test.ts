@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { Hlc, LOGICAL_MAX } from '../../../src/core/version/hlc.js';
 import { compareStamps, type Stamp } from '../../../src/core/version/version.js';
@@ -17,8 +17,8 @@ const steps = fc.array(
   { maxLength: 60 },
 );
 
-it('an issued timestamp exceeds all issued, read and observed ones under any wall clock', () => {
-  fc.assert(
+it('an issued timestamp exceeds all issued, read and observed ones under any wall clock', async () => {
+  await fc.assert(
     fc.property(steps, (all) => {
       const clock = new Hlc({ ms: 0, logical: 0 });
       let highest: Stamp = { ms: 0, logical: 0 };
@@ -40,8 +40,8 @@ it('an issued timestamp exceeds all issued, read and observed ones under any wal
   );
 });
 
-it('an issued timestamp is the lowest that exceeds all seen and is not behind the wall clock', () => {
-  fc.assert(
+it('an issued timestamp is the lowest that exceeds all seen and is not behind the wall clock', async () => {
+  await fc.assert(
     fc.property(nearby, wall, (seen, wallMs) => {
       const clock = new Hlc(seen);
       const stamp = clock.issue(wallMs);
@@ -56,8 +56,8 @@ it('an issued timestamp is the lowest that exceeds all seen and is not behind th
   );
 });
 
-it('canIssue() predicts whether the next timestamp is below the ceiling', () => {
-  fc.assert(
+it('canIssue() predicts whether the next timestamp is below the ceiling', async () => {
+  await fc.assert(
     fc.property(
       fc.tuple(nearby, wall),
       fc.integer({ min: 0, max: 80 }),

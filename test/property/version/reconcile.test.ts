@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { encodeDataKey } from '../../../src/core/version/data-key.js';
 import { compareRecords, reconcile } from '../../../src/core/version/reconcile.js';
@@ -26,8 +26,8 @@ const fewVersions = fc.record({
 const copies = contents(fewVersions).map((content) => stored(encodeRecord(key, content)));
 const copiesOrNone = fc.option(copies, { nil: undefined });
 
-it('reconcile is commutative, associative and idempotent, and a missing record loses', () => {
-  fc.assert(
+it('reconcile is commutative, associative and idempotent, and a missing record loses', async () => {
+  await fc.assert(
     fc.property(copiesOrNone, copiesOrNone, copiesOrNone, (a, b, c) => {
       expect(reconcile(a, b)?.encoded).toEqual(reconcile(b, a)?.encoded);
       expect(reconcile(reconcile(a, b), c)?.encoded).toEqual(
@@ -40,8 +40,8 @@ it('reconcile is commutative, associative and idempotent, and a missing record l
   );
 });
 
-it('the order of records is total: antisymmetric, transitive, and zero only for equal bytes', () => {
-  fc.assert(
+it('the order of records is total: antisymmetric, transitive, and zero only for equal bytes', async () => {
+  await fc.assert(
     fc.property(copies, copies, copies, (a, b, c) => {
       expect(Math.sign(compareRecords(a, b))).toBe(-Math.sign(compareRecords(b, a)) + 0);
       if (compareRecords(a, b) >= 0 && compareRecords(b, c) >= 0)
@@ -52,8 +52,8 @@ it('the order of records is total: antisymmetric, transitive, and zero only for 
   );
 });
 
-it('the higher version wins regardless of the values', () => {
-  fc.assert(
+it('the higher version wins regardless of the values', async () => {
+  await fc.assert(
     fc.property(copies, copies, (a, b) => {
       const order = compareVersions(a.version, b.version);
       if (order !== 0) expect(reconcile(a, b)).toBe(order > 0 ? a : b);
@@ -61,9 +61,9 @@ it('the higher version wins regardless of the values', () => {
   );
 });
 
-it('a tombstone wins over a value with the same version', () => {
+it('a tombstone wins over a value with the same version', async () => {
   const version = { ms: 5, logical: 0, writerHi: 0, writerLo: 1 };
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 9 }), (value) => {
       const full = stored(encodeRecord(key, { version, tombstone: false, expiresAtMs: 9, value }));
       const none = { version, tombstone: true, expiresAtMs: 9, value: new Uint8Array() };

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { decodeDataKey, encodeDataKey } from '../../../src/core/version/data-key.js';
 import {
@@ -12,8 +12,8 @@ import { compareBytes } from '../../../src/stdx/bytes.js';
 import { crc32c } from '../../../src/stdx/crc32c.js';
 import { contents, dataKeys, versions } from '../arbitrary-records.js';
 
-it('a record round-trips', () => {
-  fc.assert(
+it('a record round-trips', async () => {
+  await fc.assert(
     fc.property(dataKeys, contents(), (key, content) => {
       const encoded = encodeRecord(key, content);
       expect(decodeRecord(key, encoded)).toMatchObject({ ...content, encoded });
@@ -22,8 +22,8 @@ it('a record round-trips', () => {
   );
 });
 
-it('the encoded size is the value size plus the overhead', () => {
-  fc.assert(
+it('the encoded size is the value size plus the overhead', async () => {
+  await fc.assert(
     fc.property(dataKeys, contents(), (key, content) => {
       const kind = content.expiresAtMs === undefined ? 'plain' : 'expiring';
       expect(encodeRecord(key, content).length).toBe(content.value.length + RECORD_OVERHEAD[kind]);
@@ -31,8 +31,8 @@ it('the encoded size is the value size plus the overhead', () => {
   );
 });
 
-it('every single-bit flip of the record or of its key is detected', () => {
-  fc.assert(
+it('every single-bit flip of the record or of its key is detected', async () => {
+  await fc.assert(
     fc.property(dataKeys, contents(), (key, content) => {
       const encoded = encodeRecord(key, content);
       for (const bytes of [encoded, key]) {
@@ -48,23 +48,23 @@ it('every single-bit flip of the record or of its key is detected', () => {
   );
 });
 
-it('truncated records and random bytes decode as corrupt', () => {
-  fc.assert(
+it('truncated records and random bytes decode as corrupt', async () => {
+  await fc.assert(
     fc.property(dataKeys, contents(), (key, content) => {
       const encoded = encodeRecord(key, content);
       for (let length = 0; length < encoded.length; length++)
         expect(decodeRecord(key, encoded.subarray(0, length))).toBe('corrupt');
     }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(dataKeys, fc.uint8Array({ maxLength: 80 }), (key, bytes) => {
       expect(decodeRecord(key, bytes)).toBe('corrupt');
     }),
   );
 });
 
-it('an intact record in a newer format is not reported as corrupt', () => {
-  fc.assert(
+it('an intact record in a newer format is not reported as corrupt', async () => {
+  await fc.assert(
     fc.property(
       fc.tuple(dataKeys, contents()),
       fc.constantFrom([0, 2], [0, 255], [1, 4], [1, 0x80]),
@@ -79,8 +79,8 @@ it('an intact record in a newer format is not reported as corrupt', () => {
   );
 });
 
-it('a record too short for its expiry is corrupt, even with a valid checksum', () => {
-  fc.assert(
+it('a record too short for its expiry is corrupt, even with a valid checksum', async () => {
+  await fc.assert(
     fc.property(dataKeys, versions, (key, version) => {
       const plain = { version, tombstone: false, value: new Uint8Array(3) };
       const bytes = encodeRecord(key, plain);
@@ -92,8 +92,8 @@ it('a record too short for its expiry is corrupt, even with a valid checksum', (
   );
 });
 
-it('encoding preserves the order of versions', () => {
-  fc.assert(
+it('encoding preserves the order of versions', async () => {
+  await fc.assert(
     fc.property(fc.tuple(versions, versions), dataKeys, ([a, b], key) => {
       const bytesOf = (version: typeof a): Uint8Array =>
         encodeRecord(key, { version, tombstone: true, value: new Uint8Array() }).subarray(2, 18);
@@ -104,10 +104,10 @@ it('encoding preserves the order of versions', () => {
   );
 });
 
-it('data keys round-trip and sort by namespace, token and key', () => {
+it('data keys round-trip and sort by namespace, token and key', async () => {
   const order = (a: ReturnType<typeof decodeDataKey>, b: typeof a): number =>
     a.namespace - b.namespace || a.token - b.token || compareBytes(a.key, b.key);
-  fc.assert(
+  await fc.assert(
     fc.property(dataKeys, dataKeys, (a, b) => {
       expect(encodeDataKey(decodeDataKey(a))).toEqual(a);
       expect(Math.sign(compareBytes(a, b))).toBe(

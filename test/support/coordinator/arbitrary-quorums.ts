@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { RecordDigest } from '../../../src/core/messages.js';
 import type { Requirement } from '../../../src/node/routing/requirement.js';
 

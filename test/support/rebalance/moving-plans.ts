@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { CountedLevel } from '../../../src/core/consistency-level.js';
 import { KvError } from '../../../src/core/errors.js';
 import { makeReplicaPlan, type ReplicaPlan } from '../../../src/node/routing/replica-plan.js';

@@ -86,7 +86,7 @@ function peerLiveness(cluster: FakeCluster, i: number, by: number): PeerLiveness
     phi: i === by ? undefined : ageMs / 2302.6,
     roundTripMs: liveness === 'up' && i !== by ? 0.4 + noise(i, by) : undefined,
     clockOffsetMs: liveness === 'up' ? 4 * noise(i) - 2 : undefined,
-    release: i === 5 ? '0.1.1' : '0.1.0',
+    release: i === 5 ? '1.0.1' : '1.0.0',
   };
 }
 
@@ -112,7 +112,7 @@ function report(cluster: FakeCluster, i: number): NodeReport | undefined {
     reads: { perSecond: 2_700 * busy, p50Ms: 1.1 * busy, p99Ms: 2.9 * busy },
     writes: { perSecond: 930 * busy, p50Ms: 1.9 * busy, p99Ms: 4.4 * busy },
     sequence: 91_000 + 40 * cluster.second,
-    release: i === 5 ? '0.1.1' : '0.1.0',
+    release: i === 5 ? '1.0.1' : '1.0.0',
     nodeVersion: 'v20.20.2',
     pid: 4_200 + i,
     rssBytes: 182 * 1024 ** 2 * busy,

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import stringWidth from 'string-width';
 import { describe, expect, it } from 'vitest';
 import { clipText, padText, textWidth } from '../../../src/host/text-width.js';
@@ -20,8 +20,8 @@ describe('the width of text', () => {
     expect(textWidth(`\x1b[31m${FLAG}a\x1b[39m`)).toBe(3);
   });
 
-  it('is the same for long text, which is measured in pieces', () => {
-    fc.assert(
+  it('is the same for long text, which is measured in pieces', async () => {
+    await fc.assert(
       fc.property(texts, (text) => textWidth(text) === stringWidth(text)),
       { numRuns: 30 },
     );

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { compileGlob, type Glob } from '../../../src/redis/glob.js';
 import { isErrorReply } from '../../../src/redis/reply.js';
@@ -24,10 +24,10 @@ const PARTS: Readonly<Record<string, string>> = {
 };
 
 describe('compileGlob', () => {
-  it('matches what a regular expression matches, also across the words of its state', () => {
+  it('matches what a regular expression matches, also across the words of its state', async () => {
     const parts = fc.array(fc.constantFrom(...Object.keys(PARTS)), { maxLength: 4 });
     const text = fc.string({ unit: fc.constantFrom('a', 'b', '*'), minLength: 1, maxLength: 4 });
-    fc.assert(
+    await fc.assert(
       fc.property(parts, text, fc.constantFrom(0, 29, 62), (chosen, tail, length) => {
         const start = 'x'.repeat(length);
         const oracle = new RegExp(`^${chosen.map((part) => PARTS[part]).join('')}$`);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { RequestParser } from '../../../src/redis/request-parser.js';
 import { bytesOf, encode, textOf } from '../../support/redis/resp.js';
@@ -34,23 +34,23 @@ function expectAtEverySplit(text: string, expected: unknown): void {
 }
 
 describe('RequestParser', () => {
-  it('returns the commands that were encoded, wherever the input is split', () => {
+  it('returns the commands that were encoded, wherever the input is split', async () => {
     const word = fc.string({ unit: fc.constantFrom('a', '\r', '\n', '$', '*', '1', '\0', '\xff') });
     const commands = fc.array(fc.array(word, { minLength: 1, maxLength: 3 }), { maxLength: 3 });
-    fc.assert(
+    await fc.assert(
       fc.property(commands, (sent) => expectAtEverySplit(sent.map(encode).join(''), sent)),
       { numRuns: 40 },
     );
   });
 
-  it('never throws on random input, and gives the same results wherever it is split', () => {
+  it('never throws on random input, and gives the same results wherever it is split', async () => {
     const whole = ['*1\r\n', '*2\r\n', '$1\r\n', '$0\r\n', 'a\r\n', '\r\n', '*-1\r\n'];
     const broken = ['*', '$', '-', '0', '9', '\r', '\n', ' ', '"', "'", '\\', '\\x4', '\xff'];
     const input = fc.string({
       unit: fc.constantFrom(...whole, ...whole, ...broken),
       maxLength: 16,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(input, (text) => expectAtEverySplit(text, parse([text]))),
       { numRuns: 300 },
     );

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { EventQueue } from '../../../src/sim/event-queue.js';
 
@@ -8,12 +8,12 @@ interface Due {
 }
 
 describe('the event queue', () => {
-  it('orders events by time, then by insertion', () => {
+  it('orders events by time, then by insertion', async () => {
     // A small range of times produces many ties. Undefined means take the next event.
     const steps = fc.array(fc.option(fc.integer({ min: 0, max: 9 }), { nil: undefined }), {
       maxLength: 200,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(steps, (times) => {
         const queue = new EventQueue<Due>();
         const model: Due[] = [];

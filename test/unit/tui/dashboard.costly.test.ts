@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
 import type { WatchTick } from '../../../src/core/views/event-views.js';
 import { fakeEvent, fakeTick, SIX_NODES } from '../../support/tui/fake-cluster.js';
@@ -70,7 +70,7 @@ describe('the dashboard in a terminal', () => {
     const { tty, see } = open({ readOnly: true });
     await see('alerts');
     for (const piece of ['\x1b[1;5Q', '\x1b', 'O', 'q', '\x1b[00', '1q']) tty.type(piece);
-    const noise = fc.sample(fc.uint8Array({ minLength: 100 }), { seed: 1, numRuns: 10 });
+    const noise = await fc.sample(fc.uint8Array({ minLength: 100 }), { seed: 1, numRuns: 10 });
     // These keys quit, suspend, save a file or open the command line.
     for (const bytes of noise)
       tty.type(

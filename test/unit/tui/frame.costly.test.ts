@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { textWidth } from '../../../src/host/text-width.js';
 import type { ViewName } from '../../../src/tui/state/state.js';
@@ -169,12 +169,12 @@ describe('every frame', () => {
       }
   });
 
-  it('matches the screen height and fits its width after any keys', () => {
+  it('matches the screen height and fits its width after any keys', async () => {
     const six = seasoned([80, 24], 'overview');
     const many = seasoned([80, 24], 'overview', { ...MISSED_WRITES, ...MANY_NODES });
     const changing = atJobs([80, 24]);
     const staged = atJobs([80, 24], STAGED);
-    fc.assert(
+    await fc.assert(
       fc.property(
         sizes,
         fc.array(keys, { maxLength: 12 }),

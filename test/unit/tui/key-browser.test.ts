@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { valueLines } from '../../../src/tui/text/value-lines.js';
 import { fakeOwners } from '../../support/tui/fake-source.js';
@@ -85,9 +85,9 @@ describe('the Keys view', () => {
     await see(/n2 .*present[^]*n3 .*stale[^]*n4 .*unknown/);
   });
 
-  it('leaves no active character in any value, and bounds a large one', () => {
+  it('leaves no active character in any value, and bounds a large one', async () => {
     const texts = fc.string({ unit: 'binary-ascii' }).map((text) => Buffer.from(`${text}\x9b`));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(fc.uint8Array(), texts), (value) => {
         expect(valueLines([{ value }]).join('')).not.toMatch(/[\p{Cc}\p{Cf}]/u);
       }),

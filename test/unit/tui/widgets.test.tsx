@@ -1,5 +1,5 @@
 import { stripVTControlCharacters } from 'node:util';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { renderToString } from 'ink';
 import type { ReactNode } from 'react';
 import { describe, expect, it } from 'vitest';
@@ -55,8 +55,8 @@ describe('fit', () => {
     .record({ min: fc.integer({ min: 1, max: 30 }), more: fc.nat(30), drop: fc.nat(5) })
     .map(({ min, more, drop }) => ({ min, max: min + more, drop }));
 
-  it('never exceeds the width, from 20 to 200 columns', () => {
-    fc.assert(
+  it('never exceeds the width, from 20 to 200 columns', async () => {
+    await fc.assert(
       fc.property(
         fc.array(column, { maxLength: 15 }),
         fc.integer({ min: 20, max: 200 }),
@@ -101,8 +101,8 @@ describe('text', () => {
     expect(styled(<Text>a{['\x1b]52;c;eA\x07', '\x1b[7m']}</Text>)).toBe('a?]52;c;eA??[7m');
   });
 
-  it('wraps within the width without losing text', () => {
-    fc.assert(
+  it('wraps within the width without losing text', async () => {
+    await fc.assert(
       fc.property(fc.string({ maxLength: 200 }), fc.integer({ min: 1, max: 40 }), (text, width) => {
         const lines = wrap(text, width);
         for (const line of lines) expect(line.length).toBeLessThanOrEqual(width);
@@ -142,8 +142,8 @@ describe('bars', () => {
     expect(text(38)).toBe('━━━━┿━━━');
   });
 
-  it('fill their width when stacked and show even the smallest part', () => {
-    fc.assert(
+  it('fill their width when stacked and show even the smallest part', async () => {
+    await fc.assert(
       fc.property(
         fc.tuple(fc.integer({ min: 1, max: 1000 }), fc.nat(1000), fc.nat(1000)),
         fc.integer({ min: 3, max: 60 }),
@@ -179,8 +179,8 @@ describe('scrolling', () => {
     total: fc.nat(1000),
   });
 
-  it('keeps the selected row visible and the window within the list', () => {
-    fc.assert(
+  it('keeps the selected row visible and the window within the list', async () => {
+    await fc.assert(
       fc.property(list, fc.nat(999), (old, wanted) => {
         const selected = old.total === 0 ? undefined : wanted % old.total;
         const { top, visible } = scrollTo(old, selected);
@@ -207,8 +207,8 @@ describe('scrolling', () => {
 });
 
 describe('rules and tables', () => {
-  it('draw a rule at exactly its width for any title', () => {
-    fc.assert(
+  it('draw a rule at exactly its width for any title', async () => {
+    await fc.assert(
       fc.property(texts, fc.integer({ min: 20, max: 90 }), (title, width) => {
         const rule = shown(<Rule title={title} note="1-9/10" />, width);
         expect(rule).toMatch(/^──.*─ 1-9\/10 ──$/su);
@@ -218,12 +218,12 @@ describe('rules and tables', () => {
     );
   });
 
-  it('keep every row of a table within its width', () => {
+  it('keep every row of a table within its width', async () => {
     const columns = ['a', 'b', 'c'].map((id, i): Column<string> => ({
       ...{ id, title: id.repeat(3), align: i === 1 ? 'right' : 'left' },
       ...{ min: 5 * (i + 1), max: 30, drop: i, cell: (row) => span(row) },
     }));
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(texts, { maxLength: 4 }),
         fc.integer({ min: 20, max: 120 }),

@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { Duplex, PassThrough } from 'node:stream';
+import { duplexPair } from 'node:stream';
 import { connect, createServer, type TLSSocket } from 'node:tls';
 import type { HolderKind } from '../../../core/security/security-state.js';
 import type { TlsFiles } from '../../../server/tls/tls-acceptor.js';
@@ -16,16 +16,14 @@ export async function trialHandshake(
 ): Promise<string | undefined> {
   const options = { minVersion: 'TLSv1.3', rejectUnauthorized: false, ...files } as const;
   const server = createServer({ requestCert: true, ...options });
-  const up = new PassThrough();
-  const down = new PassThrough();
-  const socket = Duplex.from({ readable: down, writable: up });
+  const [socket, served] = duplexPair();
   const client = connect({ socket, checkServerIdentity: () => undefined, ...options });
   const signal = AbortSignal.timeout(HANDSHAKE_MS);
   const ends = Promise.all([
     once(server, 'secureConnection', { signal }) as Promise<[TLSSocket]>,
     once(client, 'secureConnect', { signal }),
   ]);
-  server.emit('connection', Duplex.from({ readable: up, writable: down }));
+  server.emit('connection', served);
   // Both ends are in memory and hold no socket, so neither needs to be closed.
   const [[accepted]] = await ends;
   const verifiers = kind === 'user' ? [accepted] : [accepted, client];

@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { openSource, type SourceOptions } from '../../../../src/cli/data/import-source.js';
 import type { Input } from '../../../../src/cli/data/input.js';
@@ -20,7 +20,7 @@ async function stored(input: Input, options: SourceOptions = {}): Promise<string
   return [...found, ...input.warnings];
 }
 
-it('any bytes become UTF-8 and return unchanged', () => {
+it('any bytes become UTF-8 and return unchanged', async () => {
   const edges = [
     0x41, 0x80, 0x8f, 0x90, 0x9f, 0xa0, 0xbe, 0xbf, 0xc0, 0xc2, 0xe0, 0xed, 0xf0, 0xf4,
   ];
@@ -29,7 +29,7 @@ it('any bytes become UTF-8 and return unchanged', () => {
     fc.uint8Array(),
     fc.constant(Buffer.from('\u{10ff80}\u{10ffff}')),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(part), (parts) => {
       const text = bytesAsText(Buffer.concat(parts));
       expect(isUtf8(text)).toBe(true);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { parseKey } from '../../../../src/cli/keys/keys.js';
 import { keyCommand, showKey } from '../../../../src/cli/output/show-key.js';
@@ -38,8 +38,8 @@ describe('a key on the command line', () => {
     expect(parseKey('x'.repeat(2048), 'utf8')).toHaveLength(2048);
   });
 
-  it('round-trips for any bytes and encoding', () => {
-    fc.assert(
+  it('round-trips for any bytes and encoding', async () => {
+    await fc.assert(
       fc.property(
         fc.uint8Array({ minLength: 1, maxLength: 64 }),
         fc.constantFrom(...KEY_ENCODINGS),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { renderTable, type Column } from '../../../../src/cli/output/table.js';
 import { padText, textWidth } from '../../../../src/host/text-width.js';
@@ -78,7 +78,7 @@ describe('a table', () => {
     expect(renderTable(wide, rows, { ...PLAIN_OPTIONS, wide: true })[1]).toContain('x'.repeat(200));
   });
 
-  it('aligns any text alike over many rows', () => {
+  it('aligns any text alike over many rows', async () => {
     const text = fc.constantFrom(
       '',
       'a b',
@@ -92,7 +92,7 @@ describe('a table', () => {
       '$&é',
     );
     const row = fc.record({ name: text, count: fc.nat(99), note: text });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(row, { maxLength: 160, size: 'max' }), (some) => {
         const width = Math.max(4, ...some.map(({ name }) => textWidth(name)));
         expect(renderTable(columns, some, PLAIN_OPTIONS).slice(1)).toEqual(
@@ -111,9 +111,9 @@ describe('a table', () => {
     expect(renderTable(columns.toSpliced(1, 1), empty, options)).toEqual(['', '  x']);
   });
 
-  it('fits the width and has one line per row for any content', () => {
+  it('fits the width and has one line per row for any content', async () => {
     const text = fc.string({ unit: 'grapheme', maxLength: 60 });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(fc.record({ name: text, count: fc.nat(), note: text }), { maxLength: 5 }),
         fc.integer({ min: 20, max: 200 }),

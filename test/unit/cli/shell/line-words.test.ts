@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { lineWords } from '../../../../src/cli/shell/line-words.js';
 import { shellQuote } from '../../../../src/stdx/shell-words.js';
@@ -27,8 +27,8 @@ it('refuses what sh would substitute, and nothing else', () => {
   expect(textsOf('\'$d\' \\$e "\\$f" 5$')).toEqual(['$d', '$e', '$f', '5$']);
 });
 
-it('reads back any command that kv prints', () => {
-  fc.assert(
+it('reads back any command that kv prints', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.string()), (words) => {
       expect(textsOf(['kv', ...words.map(shellQuote)].join(' '))).toEqual(words);
     }),

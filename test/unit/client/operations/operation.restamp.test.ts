@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { WriteResult } from '../../../../src/client/client.js';
 import { KvError } from '../../../../src/core/errors.js';
@@ -193,7 +193,7 @@ describe('for any sequence of responses, a write of unknown mode', () => {
     let kept = 0;
     const scripts = fc.array(fc.constantFrom(...STEPS), { minLength: 1, maxLength: 12 });
     await fc.assert(
-      fc.asyncProperty(scripts, async (steps) => {
+      fc.property(scripts, async (steps) => {
         const { nodes, result } = await put(scripted(steps));
         const stamps = nodes.stamps();
         const done = stamps.map((_, i) => steps[i] ?? 'acknowledged');

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   decodeHint,
@@ -25,12 +25,12 @@ const ids: fc.Arbitrary<HintId> = fc.record({
 });
 
 describe('a hint', () => {
-  it('round-trips through its encoding', () => {
+  it('round-trips through its encoding', async () => {
     const hints = fc.record({
       key: fc.uint8Array({ minLength: 1, maxLength: 2048 }),
       record: fc.uint8Array(),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(ids, hints, (id, hint) => {
         const key = encodeHintKey(id);
         expect(decodeHintKey(key)).toEqual(id);
@@ -58,8 +58,8 @@ describe('a hint', () => {
     expect(decodeHint(encodeHintKey({ ...id, storedMs: 8 }), bytes)).toBeUndefined();
   });
 
-  it("sorts within its target's key range, by the time it was stored", () => {
-    fc.assert(
+  it("sorts within its target's key range, by the time it was stored", async () => {
+    await fc.assert(
       fc.property(ids, ids, (one, other) => {
         const [a, b] = [encodeHintKey(one), encodeHintKey({ ...other, target: one.target })];
         const { gte, lt } = hintsFor(one.target);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { SlotMap } from '../../../../src/core/repair/slot-map.js';
 import { SLOT_COUNT } from '../../../../src/core/ring/token.js';
@@ -12,8 +12,8 @@ describe('a slot map', () => {
     .map(([a, b]) => ({ from: Math.min(a, b), to: Math.max(a, b) }));
   const change = fc.record({ run, value: fc.nat(3), how: fc.constantFrom('set', 'raise') });
 
-  it('matches an array model and uses the fewest possible runs', () => {
-    fc.assert(
+  it('matches an array model and uses the fewest possible runs', async () => {
+    await fc.assert(
       fc.property(fc.array(change, { maxLength: 12 }), run, (changes, request) => {
         const map = new SlotMap();
         const naive = new Array<number>(FIRST).fill(0);

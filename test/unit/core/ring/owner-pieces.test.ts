@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { stateAfter } from '../../../../src/core/rebalance/planned-state.js';
 import { bytesOfRing } from '../../../../src/core/ring/bytes-of-ring.js';
@@ -79,10 +79,10 @@ describe('the pieces of two rings', () => {
     expect(copiesMade(ownerMovements(piecesBetween(more, halves)))).toBe(0);
   });
 
-  it('cover the ring and agree with ownershipOf and movementBetween', () => {
+  it('cover the ring and agree with ownershipOf and movementBetween', async () => {
     const slots = fc.uniqueArray(fc.nat(SLOT_COUNT - 1), { minLength: 10, maxLength: 20 });
     const gone = fc.subarray(NAMES, { maxLength: NAMES.length - 1 });
-    fc.assert(
+    await fc.assert(
       fc.property(slots, gone, fc.integer({ min: 1, max: 3 }), (drawn, leavers, copies) => {
         const tokensOf = (at: number): number[] =>
           drawn.filter((_, i) => i % NAMES.length === at).sort((a, b) => a - b);

@@ -10,18 +10,16 @@ const CROWDED = {
   busy: 0.2,
   waiting: 0.05,
   untilMs: Infinity,
-  freeRequests: 1_000,
 };
 
 /** Returns the share of the time in which the compiler takes jobs, after 20 s of a load. */
 async function openShare(change: Partial<typeof CROWDED>): Promise<number> {
-  const { perSecond, busy, waiting, untilMs, freeRequests } = { ...CROWDED, ...change };
+  const { perSecond, busy, waiting, untilMs } = { ...CROWDED, ...change };
   const scheduler = new Scheduler(eachTurn);
   const clock = new SimProcess('n1', scheduler);
   let [heldMs, sinceMs] = [0, 0];
   paceCompiler({
     clock,
-    freeRequests,
     tasks: new TaskGroup(clock),
     facts: { loopBusyMs: () => busy * scheduler.nowMs() },
     probe: { thread: () => ({ cpuMs: 0, waitMs: waiting * Math.min(untilMs, scheduler.nowMs()) }) },
@@ -53,7 +51,6 @@ it.for([
   ['without clients', { perSecond: 1 }],
   ['with free cores', { waiting: 0.001 }],
   ['once cores are free again', { untilMs: 5_000 }],
-  ['during its free requests', { freeRequests: 20_000 }],
   ['at a high rate, although the node also waits for its peers', { perSecond: 3_000, busy: 0.6 }],
   ['on a saturated node', { busy: 0.9 }],
 ] as const)('the compiler is not held %s', async ([, change]) => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { KvError } from '../../../../src/core/errors.js';
 import type { ClientRequest } from '../../../../src/core/operations.js';
@@ -53,7 +53,7 @@ describe('two clients, one with its clock 400 ms ahead', () => {
     });
     let superseded = 0;
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { minLength: 5, maxLength: 20 }), async (steps) => {
+      fc.property(fc.array(step, { minLength: 5, maxLength: 20 }), async (steps) => {
         const cluster = await TestCluster.start();
         const last = new Map<string, string>();
         for (const [i, { client, key, coordinator, reader, silent, pauseMs }] of steps.entries()) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { PACE } from '../../../../src/core/pace-limits.js';
 import { NEXT_RATE } from '../../../../src/node/hints/target-replay.js';
@@ -20,10 +20,10 @@ function settle(a: number, b: number, capacity: number): readonly number[] {
 }
 
 describe('the replay rate', () => {
-  it('rises by a step on success, halves on rejection and stays within its limits', () => {
+  it('rises by a step on success, halves on rejection and stays within its limits', async () => {
     expect(faster(PACE.hintRate.first)).toBe(PACE.hintRate.first + PACE.hintRate.step);
     expect(slower(PACE.hintRate.first)).toBe(PACE.hintRate.first / 2);
-    fc.assert(
+    await fc.assert(
       fc.property(paces, (pace) => {
         for (const next of [faster(pace), slower(pace)]) {
           expect(next).toBeGreaterThanOrEqual(PACE.hintRate.min);
@@ -38,9 +38,9 @@ describe('the replay rate', () => {
     expect(noFasterThanFirst(slower(PACE.hintRate.first))).toEqual(slower(PACE.hintRate.first));
   });
 
-  it('converges to an even split between two senders from any starting rates', () => {
+  it('converges to an even split between two senders from any starting rates', async () => {
     const capacity = 8 * 1024 * 1024;
-    fc.assert(
+    await fc.assert(
       fc.property(paces, paces, (a, b) => {
         const shares = settle(a, b, capacity);
         expect(Math.max(...shares) - Math.min(...shares)).toBeLessThan(capacity / 8);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { KvError } from '../../../../src/core/errors.js';
 import { firstStep, foundersOf, waitsToBegin } from '../../../../src/node/io/first-start.js';
@@ -67,9 +67,9 @@ describe('nodes started with the same --init --join', () => {
     expect(foundersOf(list)).toEqual(founders);
   });
 
-  it('never create two clusters, whichever nodes can reach each other', () => {
+  it('never create two clusters, whichever nodes can reach each other', async () => {
     const received = fc.constantFrom(waiting, starting, silent);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(received, { minLength: 9, maxLength: 9 }), (message) => {
         const beginners = founders.filter((own, i) => {
           const responses = founders.flatMap((other, j) =>

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { eachTurn } from '../../../../src/host/turn.js';
 import { OperationTimer, OperationTimers } from '../../../../src/node/routing/operation-timers.js';
@@ -21,7 +21,7 @@ describe('operation timers', () => {
       inMs: fc.option(fc.integer({ min: 0, max: 8_000 }), { nil: undefined }),
     });
     await fc.assert(
-      fc.asyncProperty(fc.array(action, { maxLength: 30 }), async (actions) => {
+      fc.property(fc.array(action, { maxLength: 30 }), async (actions) => {
         const { scheduler, clock } = newClock();
         const timers = new OperationTimers(clock, STEP_MS);
         const due = new Map<number, number>();
