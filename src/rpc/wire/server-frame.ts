@@ -3,6 +3,7 @@ import { KvError } from '../../core/errors.js';
 import { resultValueBytes, type ClientResult } from '../../core/operations.js';
 import type { Version } from '../../core/version/version.js';
 import { SerialResult, Siblings, Trace } from '../../generated/kv/v1/kv.js';
+import { keepShapes } from '../../stdx/keep-shapes.js';
 import { BadFrame, generated } from './bad-frame.js';
 import { readChunk, type Chunk } from './chunk.js';
 import { readDirectReply, writeDirectReply } from './direct-message.js';
@@ -172,8 +173,8 @@ interface ResultFields {
   direct: DirectReply | undefined;
 }
 
-function readResult(reader: ProtoReader): OpResult {
-  const fields: ResultFields = {
+function noFields(): ResultFields {
+  return {
     id: 0,
     kind: 0,
     found: false,
@@ -199,6 +200,22 @@ function readResult(reader: ProtoReader): OpResult {
     isHot: false,
     direct: undefined,
   };
+}
+
+// A result with warnings is built by a spread, so no literal keeps its shape.
+const SAMPLE_VERSION = { ms: NaN, logical: 0, writerHi: NaN, writerLo: NaN };
+keepShapes(
+  resultOf({
+    ...noFields(),
+    kind: WRITTEN,
+    version: SAMPLE_VERSION,
+    tookMs: NaN,
+    warningCodes: [],
+  }),
+);
+
+function readResult(reader: ProtoReader): OpResult {
+  const fields = noFields();
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) readResultField(reader, tag, fields);
   return {
     id: fields.id,
