@@ -70,6 +70,8 @@ const SET_UP: Readonly<Record<string, string>> = {
     kv user enable app && kv user passwd app --new-password-file password && kv cert user app --out .`,
   'docs/operating/monitoring.md#find-a-hot-key':
     'kv put post:9 Hello && yes post:9 | head -2000 | kv get --batch',
+  // Its replicas agree, whereas a write of an earlier page may have reached only a quorum.
+  'docs/operating/operations.md#manual-repair': 'kv repair',
 };
 
 /** Transcripts whose numbers depend on the load or on what ran before. */
