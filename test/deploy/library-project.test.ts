@@ -86,12 +86,14 @@ describe('the types', () => {
     expect(unexportedTypes(write('all.mts', `export * from '${entry}';`))).toEqual([]);
   });
 
+  // Those of `kv` import the types of Node.js 26, which TypeScript 5.0 cannot read.
   it.each([
-    ['typescript-5.0', 'commonjs'],
-    ['typescript-5.0', 'node16'],
-    ['typescript', 'node16'],
-  ])('compile with %s for %s, with declarations and across packages', async (compiler, module) => {
-    const file = write('typed.ts', TYPED);
+    ['typescript-5.0', 'commonjs', 'kv-client'],
+    ['typescript-5.0', 'node16', 'kv-client'],
+    ['typescript', 'commonjs', 'kv'],
+    ['typescript', 'node16', 'kv'],
+  ])('compile with %s for %s, with declarations and beside %s', async (compiler, module, other) => {
+    const file = write('typed.ts', TYPED.replace("'kv'", `'${other}'`));
     const flags = ['--strict', '--declaration', '--target', 'es2022', '--module', module];
     const tsc = consumerTool(`${compiler}/bin/tsc`);
     const config = { compilerOptions: { types: [] }, files: [file] };
