@@ -2,6 +2,14 @@
 // This setup must run before any other module loads, so every import below is dynamic.
 'use strict';
 
+// npm only warns about `engines`, and an older Node.js would crash or run a node untuned.
+if (parseInt(process.versions.node) < 26) {
+  console.error(
+    `Error: kv needs Node.js 26 or newer, but this is ${process.versions.node}; install a newer one`,
+  );
+  process.exit(78);
+}
+
 const { launch, withFlagsLast } = require('./launch.js');
 const { runServer, serverArguments } = require('./servers.js');
 
