@@ -55,7 +55,8 @@ async function outputOf<T>(contents: string, isPatched: boolean): Promise<T> {
 }
 
 it("Ink's caches are bounded, because a dashboard shows new figures for days", async () => {
-  for (const bytes of await outputOf<number[]>(GROWTH, true)) expect(bytes).toBeLessThan(4 * MIB);
+  // Each keeps up to twice 4,096 entries. Without a bound, it would take over 4 MiB.
+  for (const bytes of await outputOf<number[]>(GROWTH, true)) expect(bytes).toBeLessThan(3 * MIB);
 });
 
 it('the patches do not change what Ink draws', async () => {
