@@ -52,6 +52,7 @@ const inexact = 'Its last bit may differ between engines: use integers, a table 
 
 const unrepeatable = [
   { object: 'Math', property: 'random', message: 'Use the injected random source.' },
+  { object: 'Temporal', property: 'Now', message: 'Read the time from the injected clock.' },
   { object: 'AbortSignal', property: 'timeout', message: 'Set deadlines on the injected clock.' },
   { object: 'Atomics', property: 'wait', message: 'It blocks the event loop on real time.' },
   { object: 'Atomics', property: 'waitAsync', message: 'It waits for real time.' },

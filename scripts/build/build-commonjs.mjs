@@ -89,7 +89,7 @@ const { metafile } = await build({
   plugins: [realGlobals, clientOnly, builtins],
   format: 'cjs',
   platform: 'node',
-  target: 'node20.19',
+  target: 'node26',
   supported: { 'dynamic-import': false },
   // Less source parses faster. Names stay, so stack traces remain readable.
   minifyWhitespace: true,
