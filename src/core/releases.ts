@@ -2,6 +2,7 @@ import { KvError } from './errors.js';
 
 /** The earlier releases, newest first, with the newest formats that each reads. */
 export const EARLIER_RELEASES = [
+  { release: '0.10.0', metadata: 12, data: 3 },
   { release: '0.9.0', metadata: 11, data: 3 },
   { release: '0.8.0', metadata: 10, data: 3 },
   { release: '0.7.0', metadata: 10, data: 3 },

@@ -20,7 +20,7 @@ A node is upgraded if it runs the version of this command, or of --to, and no ot
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> --check --json',
-    '<%= config.bin %> <%= command.id %> --check --to 0.10.0',
+    '<%= config.bin %> <%= command.id %> --check --to 0.11.0',
     '<%= config.bin %> <%= command.id %> --finish',
   ];
 
@@ -37,7 +37,7 @@ A node is upgraded if it runs the version of this command, or of --to, and no ot
       summary: 'version that every node should have reached [default: that of this command]',
       parse: async (text) => {
         if (/^v?\d+\.\d+\.\d+$/.test(text)) return text.replace('v', '');
-        throw badUsage(`--to: ${quoted(text)} is not a version: give one such as 0.10.0`);
+        throw badUsage(`--to: ${quoted(text)} is not a version: give one such as 0.11.0`);
       },
     }),
   };
