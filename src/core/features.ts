@@ -12,6 +12,7 @@ export const FEATURES = {
   transactions: { format: 12, title: 'transactions across hash tags' },
   reverseScans: { format: 12, title: 'reverse scans' },
   history: { format: 12, title: 'the history of backups' },
+  namespaceIds: { format: 13, title: 'ids that hold in a whole namespace' },
 } as const;
 
 /** The format to which `kv cluster upgrade --finish` raises a cluster. */

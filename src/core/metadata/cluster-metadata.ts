@@ -19,8 +19,10 @@ export type NodeId = string;
  * interrupted plans, plans for data centres and the wait for initial nodes. Format 8 adds
  * replacement in place, rack changes, derived replication and healing, 9 adds change feeds, 10
  * adds changes of the settings, and 11 adds the early purge and a namespace's own grace period.
+ * Format 12 adds transactions across partitions and the history of backups. `FEATURES` lists what
+ * later formats add.
  */
-export const METADATA_FORMAT = 12;
+export const METADATA_FORMAT = 13;
 
 export interface NodeAddresses {
   /** The advertised host for all three ports. */

@@ -86,7 +86,7 @@ function viewOf(clientPort: number): DescribeView {
   return {
     ...names,
     ...{ clusterId: 'c1', cluster: 'kv', release: '1.0.0', epoch: 1, opened: true },
-    formats: { metadata: 11, metadataInUse: 11, data: 2 },
+    formats: { metadata: 12, metadataInUse: 12, data: 2 },
     ...{ replicationFactor: 1, valueBytesMax: 1024, nodes: [node] },
     namespaces: [{ name: 'default', copies: { dc1: 1 } }],
   };

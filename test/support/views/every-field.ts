@@ -324,7 +324,7 @@ export const DESCRIBE: DescribeView = {
   nodeId: '0000000000000001',
   name: 'n1',
   release: '1.0.0',
-  formats: { metadata: 11, metadataInUse: 11, data: 2 },
+  formats: { metadata: 12, metadataInUse: 12, data: 2 },
   epoch: 7,
   opened: true,
   replicationFactor: 3,

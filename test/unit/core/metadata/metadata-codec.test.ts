@@ -147,7 +147,7 @@ describe('decoding an entry', () => {
     ['invalid JSON', utf8Encode('{"format":1'), 'metadata entry is not JSON'],
     ['null', utf8Encode('null'), 'metadata entry is not an object'],
     ['a missing format', asText({ entry }), 'metadata entry.format is missing'],
-    ['a newer format', asText({ format: 13, entry, more: 1 }), 'has format 13'],
+    ['a newer format', asText({ format: 99, entry, more: 1 }), 'has format 99'],
     [
       'a missing field',
       asText({ format: 1, entry: { ...entry, id: undefined } }),

@@ -50,9 +50,9 @@ describe('a hello', () => {
   });
 
   it('from a node before the previous release is rejected, whatever format is stored', () => {
-    expect(verdict({ format: 10 })).toBe('KV_FORMAT_UNKNOWN');
-    expect(verdict({ format: 10 }, { metadata: undefined })).toBe('KV_FORMAT_UNKNOWN');
-    expect(verdict({ format: 11 })).toBeUndefined();
+    expect(verdict({ format: 11 })).toBe('KV_FORMAT_UNKNOWN');
+    expect(verdict({ format: 11 }, { metadata: undefined })).toBe('KV_FORMAT_UNKNOWN');
+    expect(verdict({ format: 12 })).toBeUndefined();
   });
 
   it('from another cluster is rejected', () => {
