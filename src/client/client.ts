@@ -13,6 +13,7 @@ import type { NamespacesView } from '../core/views/namespace-views.js';
 import type { NodeDetailView } from '../core/views/node-views.js';
 import type { OwnersQuery, OwnersView, RingView } from '../core/views/ring-views.js';
 import type { StatusQuery, StatusView } from '../core/views/status-views.js';
+import type { AsyncContext } from '../env/async-context.js';
 import { formatAddress } from '../stdx/address.js';
 import type { ClusterPin } from './cluster/cluster-pin.js';
 import type { NodeCalls, NodeEndpoint, NodeRequest } from './cluster/node-calls.js';
@@ -27,7 +28,13 @@ import {
 } from './input/arguments.js';
 import { repairCall, type RepairInput } from './input/repair-input.js';
 import { DeleteRequest, PutRequest, ReadRequest } from './input/key-requests.js';
-import { commitRequest, snapshotRequest, transactRequest, writeRequest } from './input/requests.js';
+import {
+  commitRequest,
+  noTimeLeft,
+  snapshotRequest,
+  transactRequest,
+  writeRequest,
+} from './input/requests.js';
 import { transactionOf, type TransactionInput } from './input/transaction-input.js';
 import type { Merge } from './merges.js';
 import { Dispatcher, type ClientStats } from './operations/dispatcher.js';
@@ -52,7 +59,12 @@ import {
   type WriteOptions,
 } from './options.js';
 import { Scan, type ScanOptions } from './scan.js';
-import { runTransaction, type TransactionParts, type TransactionScope } from './transaction.js';
+import {
+  runTransaction,
+  type EnclosingAttempt,
+  type TransactionParts,
+  type TransactionScope,
+} from './transaction.js';
 import type { Endpoint } from './transport.js';
 
 export type { ClientOptions, ReadOptions, WriteOptions };
@@ -76,6 +88,8 @@ export class KvClient {
   readonly #nodes: NodeCalls;
   readonly #calls: OpenCalls;
   readonly #timeoutMs: number;
+  /** Created by the first transaction, so that other programs do not pay for it. */
+  #enclosing: AsyncContext<EnclosingAttempt> | undefined;
 
   constructor(options: ClientOptions) {
     checkOptions<ClientOptions>(options, CLIENT_OPTIONS, [
@@ -169,6 +183,7 @@ export class KvClient {
    * is written. With `tag`, it may use only keys with that hash tag. With the option `id`, it applies
    * once in 24 hours, and a repeat returns `undefined`.
    * @throws KvError KV_CONTENDED if conflicts last for `timeoutMs`; otherwise as for `add`
+   * @throws TypeError if `body` writes through this client, or returns before its reads have ended
    */
   transaction<T>(body: Body<T>, options?: WriteOptions & { readonly id?: undefined }): Promise<T>;
   transaction<T>(body: Body<T>, options: TransactOptions): Promise<T | undefined>;
@@ -191,6 +206,7 @@ export class KvClient {
     ];
     FUNCTION('body', body);
     checkOptions<TransactOptions>(options, TRANSACT_OPTIONS);
+    this.#enclosing?.getStore()?.refuseNesting();
     const defaults = this.#options;
     // With an explicit level, even the reads fail in a namespace of another mode.
     const { ttlMs, id, ...serial } = { ...options, level: options.level ?? 'serial' };
@@ -198,13 +214,19 @@ export class KvClient {
     const parts: TransactionParts = {
       tag,
       hasId: typeof id === 'string',
+      namespace: options.namespace ?? defaults.namespace ?? 'default',
+      ttlMs: ttlMs ?? undefined,
+      context: (this.#enclosing ??= defaults.asyncContext?.()),
       clock: defaults.clock,
       random: defaults.random,
       timeoutMs: (keys) =>
         options.timeoutMs ??
         this.#timeoutMs + transactionMs(snapshotRequest({ keys }, serial, defaults)),
       isLevelGiven: options.level !== undefined,
-      get: (key) => this.#calls.step(() => this.get(key, serial)),
+      get: async (key) => {
+        const request = new ReadRequest('get', key, { options: serial, defaults });
+        return getResult(key, await this.#calls.step(() => this.#sendRead(request, serial)));
+      },
       snapshot: async (query, timeoutMs) => {
         const request = snapshotRequest(query, serial, defaults);
         const run = () => this.#dispatcher.run(request, { ...serial, timeoutMs });
@@ -234,7 +256,7 @@ export class KvClient {
         throw new KvError('KV_WRONG_MODE', 'update() needs a namespace in siblings mode');
       const merged = await merge(values);
       const value = merged === null ? undefined : bytesOf('the result of merge', merged);
-      const seen = { context, ...common };
+      const seen = { ...common, context };
       return await this.#calls.step(() =>
         value === undefined
           ? this.delete(bytes, seen)
@@ -306,6 +328,7 @@ export class KvClient {
   /** Resolves once an endpoint replies, as `connect` does. @throws KvError */
   async ready(options?: never): Promise<void> {
     refuseOptions(options);
+    if (this.#timeoutMs <= 0) throw noTimeLeft('KV_UNREACHABLE');
     await this.#calls.run(() => this.#nodes.reachAny(this.#options.endpoints, this.#timeoutMs));
     const { ring, context } = this.#dispatcher;
     if (this.#options.dc !== undefined) {
@@ -453,17 +476,23 @@ export class KvClient {
     return this.#calls.run(() => this.#nodes.callAny(admitted, this.#timeoutMs));
   }
 
-  async #read(kind: 'get' | 'exists', key: Uint8Array, options: GetOptions): Promise<ReadResult> {
+  #read(kind: 'get' | 'exists', key: Uint8Array, options: GetOptions): Promise<ReadResult> {
     checkOptions<GetOptions>(options, GET_OPTIONS);
     const request = new ReadRequest(kind, key, { options, defaults: this.#options });
+    const read = this.#sendRead(request, options);
+    return this.#enclosing?.getStore()?.include(request, read) ?? read;
+  }
+
+  async #sendRead(request: ReadRequest, options: GetOptions): Promise<ReadResult> {
     const result = await this.#dispatcher.run(request, options);
     if (result.kind !== 'read')
-      throw new KvError('KV_INTERNAL', `received a write response to a ${kind} request`);
+      throw new KvError('KV_INTERNAL', `received a write response to a ${request.kind} request`);
     if (!result.found && !this.#calls.isClosed) await this.#pin.confirmAbsence();
     return result;
   }
 
   async #write(request: ClientRequest, options: ReadOptions): Promise<WriteResult> {
+    this.#enclosing?.getStore()?.refuseWrite(request.key);
     const result = await this.#dispatcher.run(request, options);
     if (result.kind !== 'written')
       throw new KvError('KV_INTERNAL', 'received a read response to a write request');

@@ -1,5 +1,6 @@
 import type { CONSISTENCY_LEVELS } from '../core/consistency-level.js';
 import type { KvError } from '../core/errors.js';
+import type { AsyncContext } from '../env/async-context.js';
 import type { Clock } from '../env/clock.js';
 import type { Random } from '../env/random.js';
 import {
@@ -35,6 +36,8 @@ export interface ClientOptions {
   readonly transport: ClientTransport;
   readonly clock: Clock;
   readonly random: Random;
+  /** Lets the client notice its own calls inside the function of a transaction. @internal */
+  readonly asyncContext?: (<T>() => AsyncContext<T>) | undefined;
   /** Total timeout per operation, including retries, in ms. */
   readonly timeoutMs?: number | undefined;
   /** `token` caches the ring; `any` suits a program that runs a single operation. @internal */
@@ -79,8 +82,6 @@ export interface ClientOptions {
    * from a client's first few dozen operations on.
    */
   readonly direct?: boolean | undefined;
-  /** Changes nothing: every client rejects unknown options. */
-  readonly strict?: true | undefined;
 }
 
 /** Reports a problem that fails no call. */
@@ -101,7 +102,7 @@ export interface ReadOptions {
   readonly level?: ConsistencyLevel | undefined;
   readonly namespace?: string | undefined;
   readonly trace?: boolean | undefined;
-  /** Timeout in ms, including retries. It starts when the operation is sent. */
+  /** Timeout in ms, including retries. It starts when the operation is sent. With 0 or less, nothing is sent. */
   readonly timeoutMs?: number | undefined;
   /**
    * Cancels the operation. It fails with KV_CANCELLED, and `outcome` shows whether a write may have
@@ -205,6 +206,7 @@ export const CLIENT_OPTIONS = {
   transport: anyObject('a transport, such as new GrpcClientTransport(env)'),
   clock: anyObject('the clock from systemEnv()'),
   random: anyObject('the random source from systemEnv()'),
+  asyncContext: FUNCTION,
   timeoutMs: TIMEOUT,
   routing: oneOf('token', 'any'),
   dc: NAME,
@@ -216,5 +218,4 @@ export const CLIENT_OPTIONS = {
   failFast: FLAG,
   hedge: FLAG,
   direct: FLAG,
-  strict: check('true or left out', (given) => given === true),
 };

@@ -1,6 +1,7 @@
 import { adviseProgram } from '../core/caller-advice.js';
 import { expected, KvError } from '../core/errors.js';
 import type { SnapshotRequest } from '../core/operations.js';
+import { quoteBytes } from '../core/quote-bytes.js';
 import type { KeyState, PartitionSnapshot } from '../core/snapshot.js';
 import {
   conditionsRefusal,
@@ -13,12 +14,15 @@ import {
 } from '../core/transaction.js';
 import { expiresAtRefusal } from '../core/version/time-to-live.js';
 import type { Version } from '../core/version/version.js';
+import type { AsyncContext } from '../env/async-context.js';
 import type { Clock } from '../env/clock.js';
 import { pause } from '../env/pause.js';
 import type { Random } from '../env/random.js';
 import { copyBytes, toHex, utf8Encode } from '../stdx/bytes.js';
+import { BodyRun } from './body-run.js';
 import { getResult, type GetResult } from './get-result.js';
 import { bytesOf, checkOptions, refuseOptions, type BytesLike } from './input/arguments.js';
+import type { SnapshotQuery } from './input/requests.js';
 import { ADD_EXPIRY, PUT_EXPIRY, writeOf, type Expiry } from './input/transaction-input.js';
 
 /** What a transaction needs from its client. */
@@ -26,6 +30,11 @@ export interface TransactionParts {
   /** If given, every key must have it. */
   readonly tag: Uint8Array | undefined;
   readonly hasId: boolean;
+  readonly namespace: string;
+  /** The time to live of each write that has no expiry of its own. */
+  readonly ttlMs: number | undefined;
+  /** Holds the attempt while its function runs. */
+  readonly context: AsyncContext<EnclosingAttempt> | undefined;
   readonly clock: Clock;
   readonly random: Random;
   /** No new attempt starts after this time. The default grows with the keys that were read. */
@@ -34,7 +43,7 @@ export interface TransactionParts {
   readonly isLevelGiven: boolean;
   readonly get: (key: Uint8Array) => Promise<GetResult>;
   readonly snapshot: (
-    query: Pick<SnapshotRequest, 'keys' | 'turn'>,
+    query: SnapshotQuery,
     timeoutMs: number,
   ) => Promise<PartitionSnapshot | undefined>;
   readonly commit: (
@@ -43,9 +52,27 @@ export interface TransactionParts {
   ) => Promise<{ readonly repeated?: boolean | undefined }>;
 }
 
+type Found = Pick<KeyState, 'found' | 'version'>;
+
+/**
+ * Receives the calls that a function makes on its transaction's client, instead of on its scope.
+ * Once the function has ended, they are ordinary calls.
+ */
+export interface EnclosingAttempt {
+  /** @throws TypeError, because the write would apply in every attempt */
+  refuseWrite(key: Uint8Array): void;
+  /** @throws TypeError */
+  refuseNesting(): void;
+  /** Makes the commit check a read, if the transaction can use its key. */
+  include<T extends Found>(
+    place: { readonly namespace: string; readonly key: Uint8Array },
+    read: Promise<T>,
+  ): Promise<T>;
+}
+
 /** The reads and writes of one attempt. Writes are buffered until the function returns. */
 export interface TransactionScope {
-  /** Reads a key, including this transaction's own writes, which have no version yet. */
+  /** Reads a key, including this transaction's own writes, which have an expiry but no version yet. */
   get(key: BytesLike, options?: never): Promise<GetResult>;
   put(key: BytesLike, value: BytesLike, options?: Expiry): void;
   delete(key: BytesLike, options?: never): void;
@@ -122,7 +149,7 @@ export async function runTransaction<T>(
 
 async function startOf(
   parts: TransactionParts,
-  query: Pick<SnapshotRequest, 'keys' | 'turn'>,
+  query: SnapshotQuery,
   leftMs: number,
 ): Promise<Start> {
   const { keys, turn } = query;
@@ -148,7 +175,7 @@ function timedOut(conflict: KvError, attempts: number): KvError {
   );
 }
 
-class Attempt implements TransactionScope {
+class Attempt implements TransactionScope, EnclosingAttempt {
   /** One for each finished read. Like the other maps, it is keyed by the hex of the key. */
   readonly conditions = new Map<string, Condition>();
   /** How long the function has taken. */
@@ -160,7 +187,10 @@ class Attempt implements TransactionScope {
   readonly #snapshot: () => Promise<Start>;
   readonly #reads = new Map<string, Promise<GetResult>>();
   readonly #writes = new Map<string, TransactionWrite>();
-  #isOver = false;
+  readonly #run = new BodyRun();
+  /** The snapshot and the single reads from which the function has its values. */
+  readonly #moments = new Set<object>();
+  #defaultTtlMs: Promise<number | undefined> | undefined;
 
   constructor(parts: TransactionParts, start: Start, snapshot: () => Promise<Start>) {
     this.#parts = parts;
@@ -176,30 +206,48 @@ class Attempt implements TransactionScope {
   async run<T>(
     body: (scope: TransactionScope) => T | Promise<T>,
   ): Promise<{ readonly result: T | undefined } | KvError> {
-    const beganMs = this.#parts.clock.monotonicMs();
+    const { clock, context } = this.#parts;
+    const beganMs = clock.monotonicMs();
     let result: T;
     try {
-      result = await body(this);
+      result = await (context ? context.run(this, () => body(this)) : body(this));
     } catch (error) {
+      this.#run.threw();
       // The reads happened at different times. Do not report an error about a state that never
       // existed, or that the id's own transaction has left.
       const end = await this.#commit([], beganMs);
       if (end !== undefined) return end;
       throw error;
     }
+    await this.#run.returned(clock);
     return (await this.#commit([...this.#writes.values()], beganMs)) ?? { result };
   }
 
-  async get(given: BytesLike, options?: never): Promise<GetResult> {
-    refuseOptions(options);
-    const key = bytesOf('key', given);
-    const name = this.#admit(key);
-    const write = this.#written(name);
-    if (write !== undefined && write.kind !== 'add') return buffered(key, valueAfter(write));
-    const read = this.#reads.get(name) ?? this.#read(key, name);
-    this.#reads.set(name, read);
-    const stored = await read;
-    return write === undefined ? stored : buffered(key, valueAfter(write, stored.value));
+  refuseWrite(key: Uint8Array): void {
+    if (!this.#run.isOver)
+      this.#run.refuse(
+        `the client cannot write ${quoteBytes(key)} inside the function of its transaction(), which may run again: use t.put, t.add or t.delete, or write afterwards`,
+      );
+  }
+
+  refuseNesting(): void {
+    if (!this.#run.isOver)
+      this.#run.refuse(
+        'transaction() cannot run inside the function of another, which may run again: pass t on instead',
+      );
+  }
+
+  include<T extends Found>(
+    { namespace, key }: { readonly namespace: string; readonly key: Uint8Array },
+    read: Promise<T>,
+  ): Promise<T> {
+    const isUsable = namespace === this.#parts.namespace && this.#tagRefusal(key) === undefined;
+    if (this.#run.isOver || !isUsable) return read;
+    return this.#run.reading(read.then((found) => this.#observed(key, found)));
+  }
+
+  get(given: BytesLike, options?: never): Promise<GetResult> {
+    return this.#run.reading(this.#get(given, options));
   }
 
   put(key: BytesLike, value: BytesLike, options: Expiry = {}): void {
@@ -223,6 +271,36 @@ class Attempt implements TransactionScope {
     this.#buffer(writeOf({ kind: 'add', key, amount, ttlMs: options.ttlMs }));
   }
 
+  async #get(given: BytesLike, options?: never): Promise<GetResult> {
+    refuseOptions(options);
+    const key = bytesOf('key', given);
+    const name = this.#admit(key);
+    const write = this.#written(name);
+    const read = (): Promise<GetResult> =>
+      this.#reads.getOrInsertComputed(name, () => this.#read(key, name));
+    if (write === undefined) return await read();
+    const stored = write.kind === 'add' ? await read() : undefined;
+    const value = valueAfter(write, stored?.value);
+    const expiresAtMs = await this.#expiryAfter(write, stored);
+    return resultOf(key, { found: value !== undefined, value, version: undefined, expiresAtMs });
+  }
+
+  /** Returns the expiry that a write would get if it applied now. */
+  async #expiryAfter(write: TransactionWrite, stored?: GetResult): Promise<number | undefined> {
+    if (write.kind === 'delete') return undefined;
+    if (write.kind === 'put' && write.expiresAtMs !== undefined)
+      return write.expiresAtMs === 'never' ? undefined : write.expiresAtMs;
+    const givenMs = write.ttlMs ?? this.#parts.ttlMs;
+    if (givenMs === undefined && stored?.found === true) return stored.expiresAtMs;
+    const ttlMs = givenMs ?? (await (this.#defaultTtlMs ??= this.#fetchDefaultTtl(write.key)));
+    return ttlMs === undefined ? undefined : this.#parts.clock.wallMs() + ttlMs;
+  }
+
+  async #fetchDefaultTtl(key: Uint8Array): Promise<number | undefined> {
+    const { snapshot, timeoutMs } = this.#parts;
+    return (await snapshot({ keys: [key], keysOnly: true }, timeoutMs([key])))?.defaultTtlMs;
+  }
+
   #buffer(write: TransactionWrite): void {
     const name = this.#admit(write.key);
     this.#writes.set(name, combined(this.#written(name), write));
@@ -240,7 +318,7 @@ class Attempt implements TransactionScope {
   async #read(key: Uint8Array, name: string): Promise<GetResult> {
     const known = this.#start.states.get(name)?.state;
     if (known !== undefined) {
-      this.conditions.set(name, conditionOf(key, known));
+      this.#observed(key, known, this.#start);
       return resultOf(key, { ...known, value: known.value && copyBytes(known.value) });
     }
     const result = await this.#parts.get(key).catch((error: unknown) => {
@@ -249,18 +327,27 @@ class Attempt implements TransactionScope {
       const message = 'transaction() needs a namespace in serial mode';
       throw new KvError('KV_LEVEL_NOT_HERE', message, { cause: error });
     });
-    this.conditions.set(name, conditionOf(key, result));
-    return result;
+    return this.#observed(key, result);
+  }
+
+  /** If a key is read twice, the commit checks the first state, and so fails if they differ. */
+  #observed<T extends Found>(key: Uint8Array, found: T, moment: object = found): T {
+    this.conditions.getOrInsert(toHex(key), conditionOf(key, found));
+    this.#moments.add(moment);
+    return found;
   }
 
   /** Checks that the key can be used now, and returns its name in the maps. */
   #admit(key: Uint8Array): string {
-    if (this.#isOver)
-      throw new TypeError('the transaction has ended: await all its work inside the function');
-    const { tag } = this.#parts;
-    const refusal = tag && partitionRefusal(tag, key);
+    this.#run.refuseLateCall();
+    const refusal = this.#tagRefusal(key);
     if (refusal !== undefined) throw refusal;
     return toHex(key);
+  }
+
+  #tagRefusal(key: Uint8Array): KvError | undefined {
+    const { tag } = this.#parts;
+    return tag && partitionRefusal(tag, key);
   }
 
   /** Returns the conflict, or an empty result if another call has applied the id. */
@@ -270,13 +357,11 @@ class Attempt implements TransactionScope {
   ): Promise<KvError | { readonly result: undefined } | undefined> {
     const { clock, hasId, commit } = this.#parts;
     const { states, turn } = this.#start;
-    this.#isOver = true;
+    this.#run.throwSlip();
     this.bodyMs = clock.monotonicMs() - beganMs;
     const conditions = new Map(this.conditions);
     // A single read is already linearizable, and so is one snapshot.
-    const isValid =
-      writes.length === 0 &&
-      (conditions.size < 2 || [...conditions.keys()].every((name) => states.has(name)));
+    const isValid = writes.length === 0 && this.#moments.size < 2;
     if (writes.length === 0 && !hasId && turn === undefined) {
       if (isValid) return undefined;
       // A commit would lock the keys, and a snapshot seldom does.
@@ -305,10 +390,7 @@ class Attempt implements TransactionScope {
   }
 }
 
-function conditionOf(
-  key: Uint8Array,
-  { found, version }: Pick<KeyState, 'found' | 'version'>,
-): Condition {
+function conditionOf(key: Uint8Array, { found, version }: Found): Condition {
   return found && version !== undefined
     ? { kind: 'version', key, version }
     : { kind: 'absent', key };
@@ -337,11 +419,6 @@ function added(
   const sum = sumOf(write, before);
   if (sum instanceof KvError) throw adviseProgram(sum);
   return utf8Encode(String(sum));
-}
-
-function buffered(key: Uint8Array, value: Uint8Array | undefined): GetResult {
-  const found = value !== undefined;
-  return resultOf(key, { found, value, version: undefined, expiresAtMs: undefined });
 }
 
 function resultOf(key: Uint8Array, state: KeyState): GetResult {

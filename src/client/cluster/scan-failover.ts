@@ -12,6 +12,7 @@ import { LruCache } from '../../stdx/lru-cache.js';
 import { memoize } from '../../stdx/memoize.js';
 import { onAbort } from '../../stdx/on-abort.js';
 import type { ReadCache } from '../hot/read-cache.js';
+import { noTimeLeft } from '../input/requests.js';
 import type { RetryLoop } from '../operations/retry-loop.js';
 import type { ClientOptions, ReadOptions } from '../options.js';
 import { allRoutes, ANYWHERE, rackPageRoute, type RouteSources } from '../policies/route-policy.js';
@@ -162,6 +163,7 @@ async function fetchWithFailover<P extends { readonly clusterId: string }>(
 ): Promise<{ readonly page: P; readonly node: ClientConnection }> {
   const { clock, random } = source.options;
   const totalMs = timeoutMs ?? source.options.timeoutMs ?? LIMITS.clientTotalMs;
+  if (totalMs <= 0) throw noTimeLeft('KV_READ_TIMEOUT');
   const deadlineMs = clock.monotonicMs() + totalMs;
   const leftMs = (): number => deadlineMs - clock.monotonicMs();
   const backoff = new Backoff(random);

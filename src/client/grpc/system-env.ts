@@ -1,4 +1,6 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { randomFillSync } from 'node:crypto';
+import type { AsyncContext } from '../../env/async-context.js';
 import type { Clock } from '../../env/clock.js';
 import type { Random } from '../../env/random.js';
 import { awakeClock } from './awake-clock.js';
@@ -7,11 +9,13 @@ import { awakeClock } from './awake-clock.js';
 export interface SystemEnv {
   readonly clock: Clock;
   readonly random: Random;
+  /** @internal */
+  readonly asyncContext?: (<T>() => AsyncContext<T>) | undefined;
 }
 
 /** Returns the system's clock and randomness. Timeouts exclude the time that the process stalls. */
 export function systemEnv(): SystemEnv {
-  return { clock: awakeClock(), random: systemRandom };
+  return { clock: awakeClock(), random: systemRandom, asyncContext: () => new AsyncLocalStorage() };
 }
 
 const systemRandom: Random = {

@@ -107,8 +107,8 @@ export const FLAG = check('true or false', (given) => typeof given === 'boolean'
 export const FUNCTION = check('a function', (given) => typeof given === 'function');
 export const NUMBER = check('a number', (given) => typeof given === 'number');
 export const TIMEOUT = check(
-  'a number of milliseconds above 0',
-  (given) => typeof given === 'number' && given > 0,
+  'a number of milliseconds',
+  (given) => typeof given === 'number' && !Number.isNaN(given),
 );
 export const AGE = check(
   'a number of milliseconds, 0 or more',
@@ -180,7 +180,7 @@ export function arrayOf(checkItem: Check): Check {
 
 /**
  * Validates option names and types at run time, for callers in plain JavaScript. `undefined` and
- * `null` count as omitted.
+ * `null` count as omitted, under any name.
  * @throws TypeError naming the option
  */
 export function checkOptions<T>(
@@ -209,10 +209,10 @@ function checkFields(given: Fields, checks: Checks, owner?: string): void {
   )
     checkPrototype(given, checks, owner);
   for (const name of Object.keys(given)) {
-    if (!Object.hasOwn(checks, name)) throw unknownField(name, Object.keys(checks), owner);
     const value = given[name];
-    if (value !== undefined && value !== null)
-      checks[name]!(owner === undefined ? name : `${owner}.${name}`, value);
+    if (value === undefined || value === null) continue;
+    if (!Object.hasOwn(checks, name)) throw unknownField(name, Object.keys(checks), owner);
+    checks[name]!(owner === undefined ? name : `${owner}.${name}`, value);
   }
 }
 

@@ -1,5 +1,5 @@
 import { canonicalLevel } from '../../core/consistency-level.js';
-import { badUsage, KvError } from '../../core/errors.js';
+import { badUsage, KvError, type ErrorCode } from '../../core/errors.js';
 import type { ClientRequest, SnapshotRequest, TransactRequest } from '../../core/operations.js';
 import { keyRefusal, valueRefusal } from '../../core/size-refusals.js';
 import {
@@ -75,8 +75,12 @@ export function commitRequest(
   return { ...request, key: firstKeyOf({ conditions, writes, idKey }), idKey, turn };
 }
 
+export interface SnapshotQuery extends Pick<SnapshotRequest, 'keys' | 'turn'> {
+  readonly keysOnly?: boolean;
+}
+
 export function snapshotRequest(
-  { keys, turn }: Pick<SnapshotRequest, 'keys' | 'turn'>,
+  { keys, turn, keysOnly = false }: SnapshotQuery,
   options: TransactOptions,
   defaults: Defaults,
 ): SnapshotRequest {
@@ -87,7 +91,7 @@ export function snapshotRequest(
     namespace,
     key: keys[0]!,
     keys,
-    keysOnly: false,
+    keysOnly,
     turn,
     level,
     trace: false,
@@ -107,6 +111,11 @@ export function requestRefusal(request: ClientRequest, clock: Clock): KvError | 
   for (const write of request.writes)
     if (write.kind !== 'delete') refusal ??= expiryRefusal(write, clock);
   return refusal;
+}
+
+/** Returns the error for a call whose caller has used up its time, so that `timeoutMs` is 0 or less. */
+export function noTimeLeft(code: ErrorCode): KvError {
+  return new KvError(code, 'timed out before anything was sent, because timeoutMs is not above 0');
 }
 
 function expiryRefusal(lifetime: Lifetime, clock: Clock): KvError | undefined {

@@ -3,6 +3,7 @@ import { LIMITS } from '../../core/limits.js';
 import {
   transactionMs,
   errorForCaller,
+  isWrite,
   type ClientRequest,
   type ClientResult,
 } from '../../core/operations.js';
@@ -23,7 +24,7 @@ import { DirectQuorums, type DirectStats } from '../direct/direct-quorums.js';
 import { HotReads } from '../hot/hot-reads.js';
 import { HotWrites } from '../hot/hot-writes.js';
 import { ReadCache, type CacheStats } from '../hot/read-cache.js';
-import { requestRefusal } from '../input/requests.js';
+import { noTimeLeft, requestRefusal } from '../input/requests.js';
 import { reportWarning, type ClientOptions, type ReadOptions } from '../options.js';
 import {
   allRoutes,
@@ -140,6 +141,8 @@ export class Dispatcher {
     try {
       const refusal = requestRefusal(request, this.#options.clock);
       if (refusal !== undefined) throw refusal;
+      if ((options.timeoutMs ?? this.timeoutMs) <= 0)
+        throw noTimeLeft(isWrite(request) ? 'KV_WRITE_TIMEOUT' : 'KV_READ_TIMEOUT');
       const { clock } = this.#options;
       let timeoutMs = options.timeoutMs ?? this.timeoutMs + transactionMs(request);
       const start = this.#operations++;

@@ -202,11 +202,12 @@ describe('serial mode', () => {
   it.each(['returns', 'throws'])('reruns a transaction that %s after a torn read', async (tag) => {
     const keys = [`{${tag}}a`, `{${tag}}b`] as const;
     const writes = keys.map((key) => ({ kind: 'put', key, value: 'new' }) as const);
+    await using rival = cluster.client();
     const seen = await client.transaction(
       tag,
       async (t) => {
         const a = await t.get(keys[0]);
-        if (!a.found) await client.transact({ writes }, accounts);
+        if (!a.found) await rival.transact({ writes }, accounts);
         const b = await t.get(keys[1]);
         if (tag === 'throws' && a.found !== b.found) throw new Error('torn');
         return [a.text(), b.text()];

@@ -121,11 +121,8 @@ describe('a key or a value', () => {
 
 describe('an option', () => {
   it.each<readonly [options: unknown, message: string]>([
-    [
-      { timeoutMs: '5s' },
-      'timeoutMs must be a number of milliseconds above 0, not the string "5s"',
-    ],
-    [{ timeoutMs: NaN }, 'timeoutMs must be a number of milliseconds above 0, not the number NaN'],
+    [{ timeoutMs: '5s' }, 'timeoutMs must be a number of milliseconds, not the string "5s"'],
+    [{ timeoutMs: NaN }, 'timeoutMs must be a number of milliseconds, not the number NaN'],
     [{ level: 5 }, 'level must be a string, not the number 5'],
     [{ namespace: ['a'] }, 'namespace must be a string, not an array'],
     [{ trace: 'yes' }, 'trace must be true or false, not the string "yes"'],

@@ -22,7 +22,7 @@ const loadTls = (): never => {
 
 /** For each field of any argument: a value that works, and some that cannot. */
 const FIELDS: Readonly<Record<string, readonly [good: unknown, ...bad: unknown[]]>> = {
-  timeoutMs: [100, -1, 0, NaN, '5s'],
+  timeoutMs: [100, NaN, '5s'],
   level: ['quorum', 2],
   namespace: ['a', '', 1],
   trace: [false, 'yes'],
@@ -209,9 +209,18 @@ describe.for(ARGUMENTS)('the object for %s', ([, takes, call, needs = {}]) => {
   it('refuses any other field by name', async () => {
     const others = Object.keys({ ...FIELDS, misspelt: 1 }).filter((name) => !own.includes(name));
     for (const name of others)
-      expect(await attempt(call, { ...needs, [name]: FIELDS[name]?.[0] }), name).toEqual(
+      expect(await attempt(call, { ...needs, [name]: FIELDS[name]?.[0] ?? 1 }), name).toEqual(
         refusalOf(name),
       );
+  });
+
+  it('takes any optional field that is undefined', async () => {
+    // An undefined condition would turn into an unconditional write.
+    const names = Object.keys({ ...FIELDS, misspelt: 1 }).filter(
+      (name) => !(name in needs) && name !== 'ifVersion' && name !== 'ifValue',
+    );
+    const unset = Object.fromEntries(names.map((name) => [name, undefined]));
+    expect(await attempt(call, { ...needs, ...unset })).toEqual(await attempt(call, needs));
   });
 
   it('refuses an unusable value by name', async () => {
@@ -232,8 +241,8 @@ it.each<readonly [name: string, call: Call]>([
   ['entries[0]', ({ client }) => client.putMany([untyped(['k', 'v', { ttlMs: 5 }])])],
   ['entries[0]', ({ client }) => client.putMany([untyped({ key: 'k', value: 'v' })])],
   ['httpPort', (nodes) => new KvClient(untyped({ ...partsOf(nodes), httpPort: 80 }))],
-  ['strict', (nodes) => new KvClient(untyped({ ...partsOf(nodes), strict: false }))],
-  ['timeoutMs', (nodes) => new KvClient({ ...partsOf(nodes), timeoutMs: -1 })],
+  ['strict', (nodes) => new KvClient(untyped({ ...partsOf(nodes), strict: true }))],
+  ['timeoutMs', (nodes) => new KvClient({ ...partsOf(nodes), timeoutMs: NaN })],
   ['timeoutMs', ({ client }) => client.ready(untyped({ timeoutMs: 5 }))],
   ['cursor', ({ client }) => client.changes().ready(untyped({ cursor: 'a' }))],
   [
@@ -254,6 +263,39 @@ it.each<readonly [name: string, call: Call]>([
   ['null', () => connect(untyped(null), { endpoints: [ADDRESS], loadTls })],
 ])('a call that would ignore %s is refused', async (name, call) => {
   expect(await attempt(call, undefined)).toEqual(refusalOf(name));
+});
+
+describe.for([0, -1])('with a timeout of %d', (timeoutMs) => {
+  const [READS, WRITES] = ['KV_READ_TIMEOUT', 'KV_WRITE_TIMEOUT'];
+  it.each<readonly [string, code: string, (kv: KvClient, options: object) => Promise<unknown>]>([
+    ['get', READS, (kv, options) => kv.get('k', options)],
+    ['getMany', READS, (kv, options) => kv.getMany(['k'], options)],
+    ['scan', READS, (kv, options) => kv.scan(options).count()],
+    ['put', WRITES, (kv, options) => kv.put('k', 'v', options)],
+    ['add', WRITES, (kv, options) => kv.add('k', 1, options)],
+    ['transaction', WRITES, (kv, options) => kv.transaction((t) => t.delete('k'), options)],
+    ['changes', READS, (kv) => kv.changes({ timeoutMs }).ready()],
+  ])('%s times out, and sends nothing', async (_, code, call) => {
+    const nodes = new ScriptedNodes(acknowledged);
+    const hasty = new KvClient({ ...partsOf(nodes), timeoutMs });
+    const error = { code, outcome: 'not_applied' };
+    expect(await nodes.end(call(nodes.client, { timeoutMs }))).toMatchObject(error);
+    expect(await nodes.end(call(hasty, {}))).toMatchObject(error);
+    expect([nodes.requests, nodes.described]).toEqual([[], []]);
+  });
+
+  it('connect times out', async () => {
+    await expect(connect([ADDRESS], { timeoutMs })).rejects.toMatchObject({
+      code: 'KV_UNREACHABLE',
+    });
+  });
+});
+
+it('sends the context that an update has read, even if its options have an undefined one', async () => {
+  const [respond, context] = [responseAsStore(new Map()), Uint8Array.of(1)];
+  const nodes = new ScriptedNodes((sent) => ({ ...respond(sent), context }));
+  await nodes.end(nodes.client.update('k', () => 'v', untyped({ context: undefined })));
+  expect(nodes.requests.at(-1)?.request).toMatchObject({ kind: 'put', context });
 });
 
 it('takes an instance of a class, unless a getter holds an option', async () => {
