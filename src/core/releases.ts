@@ -1,4 +1,5 @@
 import { KvError } from './errors.js';
+import type { Formats } from './views/describe-views.js';
 
 /** The earlier releases, newest first, with the newest formats that each reads. */
 export const EARLIER_RELEASES = [
@@ -17,6 +18,36 @@ export const EARLIER_RELEASES = [
 /** A cluster rolls only from this release. */
 const [PREVIOUS] = EARLIER_RELEASES;
 
+/** A cluster serves only once it has finished an upgrade to this metadata format, or a later one. */
+export const OLDEST_SERVED_FORMAT = PREVIOUS.metadata;
+
+/** Whether a cluster must reach `OLDEST_SERVED_FORMAT` before a node of this release serves in it. */
+export function needsRaise({
+  finishedFormat = 0,
+}: {
+  readonly finishedFormat?: number | undefined;
+}): boolean {
+  return finishedFormat < OLDEST_SERVED_FORMAT;
+}
+
+/** Builds the refusal of a rolling upgrade that begins before the last one is finished. */
+export function refuseUnfinished(): KvError {
+  const { release } = PREVIOUS;
+  return new KvError(
+    'KV_FORMAT_UNKNOWN',
+    `the cluster runs kv ${release}, and has not finished its upgrade to that release: ` +
+      `run kv cluster upgrade --finish while all nodes run ${release}, and then install the next release`,
+    { reason: 'unfinished-upgrade', hints: ['kv cluster upgrade --finish'] },
+  );
+}
+
+/** Returns that refusal if a node with these formats runs the previous release, unfinished. */
+export function refuseUnfinishedNode(formats: Formats | undefined): KvError | undefined {
+  const isUnfinished =
+    formats?.metadata === PREVIOUS.metadata && formats.metadataInUse < OLDEST_SERVED_FORMAT;
+  return isUnfinished ? refuseUnfinished() : undefined;
+}
+
 /**
  * Returns the refusal of a node or router that is older than the previous release.
  * @param format the newest metadata format that it knows, whatever format its cluster has stored
@@ -27,7 +58,7 @@ export function refuseOlder(who: string, format = 0): KvError | undefined {
   return new KvError(
     'KV_FORMAT_UNKNOWN',
     `${who} runs a release before kv ${release}, which later releases do not work with: ` +
-      `upgrade all nodes and routers to ${release} first, or stop them all and upgrade them together`,
+      `upgrade all nodes and routers to ${release} first and finish that upgrade, or stop them all and upgrade them together`,
     { reason: 'older-release' },
   );
 }

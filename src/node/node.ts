@@ -25,6 +25,7 @@ import type { HintService } from './hints/hint-service.js';
 import { formatAddresses } from './membership/address-fact.js';
 import { ABSTAINS, FACT } from './membership/fact-names.js';
 import { dialledWithinMs } from './metadata/abstention.js';
+import { FormatRaise } from './metadata/format-raise.js';
 import type { EventLog } from './readiness/event-log.js';
 import type { NodeReadiness } from './readiness/node-readiness.js';
 import { awaitedData, missingPeers } from './readiness/readiness-checks.js';
@@ -65,6 +66,7 @@ export class KvNode {
   readonly #services: NodeServices;
   readonly #cluster: ClusterServices;
   readonly #context: NodeContext;
+  readonly #formatRaise: FormatRaise;
   #clusterId: string;
   #announcedStop: Promise<void> | undefined;
   #closing: Promise<void> | undefined;
@@ -88,6 +90,9 @@ export class KvNode {
     });
     this.#cluster = this.#services.cluster;
     this.#context = this.#cluster.node;
+    const { readiness, hlc } = opened;
+    const end = (error: KvError): void => this.#end(error);
+    this.#formatRaise = new FormatRaise({ ...this.#context, readiness, hlc, end });
   }
 
   /**
@@ -378,7 +383,7 @@ export class KvNode {
       () => this.#refreshFacts(),
     );
     await this.#startClock(view.metadata.settings);
-    this.#startWork();
+    await this.#formatRaise.begin(() => this.#startWork());
     this.#checkPeersAccept();
     this.readiness.ready();
     metadata.resume();
@@ -434,6 +439,7 @@ export class KvNode {
     // Members that it does not know may still dial it and reveal that it is out of date.
     const confirmMs = dialledWithinMs(membership) + CONFIRM_MS;
     if (this.#abstaining) await within(this.#context.clock, confirmMs, this.#abstaining);
+    await this.#formatRaise.settle(confirmMs);
     this.readiness.setAnnouncing(false);
     const failure = this.readiness.failure();
     if (this.#hasEnded && failure !== undefined) throw failure;

@@ -1,6 +1,6 @@
 import { KvClient, type ClientOptions } from '../client/client.js';
 import type { ClientConnection, ClientTransport, Endpoint } from '../client/transport.js';
-import { FINISHED_FORMAT } from '../core/features.js';
+import { finishUpgrade } from '../core/metadata/setting-changes.js';
 import { DEFAULT_SETTINGS, type ClusterSettings } from '../core/settings.js';
 import type { Buggify } from '../env/buggify.js';
 import { pause } from '../env/pause.js';
@@ -145,6 +145,7 @@ export class SimCluster {
 
   /** Starts `count` nodes (n1, n2, ...) and waits until they all see each other. */
   async boot(count: number): Promise<readonly NodeRun[]> {
+    if (this.settings.finishedFormat === undefined) this.finishUpgrade();
     await (count > JOINING_MAX ? this.#startFormed(count) : this.#joinInTurn(count));
     await this.scheduler.until(() => this.isSettled(count), START_MS);
     return this.running();
@@ -169,7 +170,7 @@ export class SimCluster {
 
   /** Lets the cluster begin in the newest format. Call it before the boot. */
   finishUpgrade(): void {
-    this.settings = { ...this.settings, finishedFormat: FINISHED_FORMAT };
+    this.settings = finishUpgrade(this.settings, 0);
   }
 
   /** The run of a node that is up or starting, or undefined if it has no process. */

@@ -101,9 +101,6 @@ export function formatOf(change: MetadataChange): number {
   return FORMATS[change.kind];
 }
 
-/** A cluster below this format has only ever had `lww` namespaces. */
-export const MODES_SINCE = SINCE.modes;
-
 function marksDerived(change: MetadataChange): boolean {
   if (change.kind === 'stage-replication') return change.isDerived === true;
   if (change.kind !== 'alter-and-begin' && change.kind !== 'remove-dc') return false;

@@ -88,15 +88,21 @@ export function editSettings(
   return concernsPurges ? withGraceChange(before, after, atMs) : after;
 }
 
-/** Returns the settings with which every feature is available, or the same if it is. */
-export function finishUpgrade(before: ClusterSettings, atMs: number): ClusterSettings {
-  const finished =
-    before.finishedFormat === FINISHED_FORMAT
-      ? before
-      : { ...before, finishedFormat: FINISHED_FORMAT };
+/**
+ * Returns the settings with which the features up to `format` are available, or the same if they are.
+ * A cluster from before the early purge keeps its ages, because turning that purge on can drop hints,
+ * and makes old versions too old. `kv cluster settings` has the checks for that.
+ */
+export function finishUpgrade(
+  before: ClusterSettings,
+  atMs: number,
+  format = FINISHED_FORMAT,
+): ClusterSettings {
+  if ((before.finishedFormat ?? 0) >= format) return before;
+  const finished = { ...before, finishedFormat: format };
   if (before.earlyPurgeSinceMs !== undefined) return finished;
   const earlyPurgeSinceMs = atMs + GRACE_CHANGE_MS;
-  return withGraceChange(before, { ...finished, earlyPurgeSinceMs }, atMs);
+  return withValue({ ...finished, earlyPurgeSinceMs }, ['early-purge', 'off']);
 }
 
 function withGraceChange(

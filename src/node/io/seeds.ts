@@ -20,6 +20,7 @@ export interface FoundCluster {
   /** Peer addresses of its live members, starting with the node that replied. */
   readonly seeds: readonly PeerAddress[];
   readonly stage?: SecurityStage | undefined;
+  readonly formats?: DescribeView['formats'];
   /** Why there are no seeds, if a certificate is the reason. */
   readonly refusal?: KvError | undefined;
 }
@@ -164,6 +165,7 @@ function foundIn(view: DescribeView): FoundCluster {
   return {
     clusterId: view.clusterId,
     name: view.cluster,
+    formats: view.formats,
     stage: SECURITY_STAGES.find((one) => one === view.stage),
     seeds: [...own, ...others].map(({ nodeId, addressHost: host, peerPort: port }) => ({
       nodeId,

@@ -1,5 +1,6 @@
 import { asKvError, KvError } from '../../core/errors.js';
 import { memberOf } from '../../core/metadata/member-of.js';
+import { refuseUnfinishedNode } from '../../core/releases.js';
 import { refuseStage } from '../../core/security/open-ports.js';
 import { stageOf } from '../../core/security/security-state.js';
 import { openNotice, stepsText } from '../../core/security/security-summary.js';
@@ -299,10 +300,13 @@ function announceRedis(node: KvNode, { redis, redisAddress }: Listeners, config:
     redis.otherListeners = new ListenerGossip(node, named, config.redis.namespace);
 }
 
-/** Calls `then` once, when the node serves its peers. A node in maintenance does. */
+/**
+ * Calls `then` once, when the node serves its peers. A node in maintenance does. A node on older
+ * data counts too, because it waits for the nodes that the operator starts after it.
+ */
 function whenServingPeers({ readiness }: KvNode, then: () => void): void {
   const check = (): void => {
-    if (readiness.notReady() !== undefined) return;
+    if (readiness.notReady() !== undefined && !readiness.hasOlderData()) return;
     unsubscribe();
     then();
   };
@@ -346,7 +350,7 @@ async function intentOf(
 
 /** Refuses a join that is not meant, or would leave a member that cannot run. @throws KvError */
 function joinIntent(
-  { stage, name, ...cluster }: FoundCluster,
+  { stage, name, formats, ...cluster }: FoundCluster,
   tls: PortSecurity,
   wantedName: string | undefined,
 ): NodeIntent {
@@ -355,7 +359,7 @@ function joinIntent(
       'KV_CLUSTER_MISMATCH',
       `--join leads to cluster ${name} (${cluster.clusterId}), but --cluster-name says ${wantedName}: correct one of them`,
     );
-  const refusal = stage && refuseStage(tls.guarded, stage);
+  const refusal = refuseUnfinishedNode(formats) ?? (stage && refuseStage(tls.guarded, stage));
   if (refusal !== undefined) throw refusal;
   return { kind: 'join', ...cluster };
 }

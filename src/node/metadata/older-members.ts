@@ -22,21 +22,30 @@ interface OtherMembers {
  * @throws KvError KV_PLAN_REFUSED; KV_NO_WAY_BACK if the requester must confirm that notice first
  */
 export async function admitFormat(
-  { ownId, peers, liveness }: OtherMembers,
+  parts: OtherMembers,
   { members, minFormat }: Pick<ClusterMetadata, 'members' | 'minFormat'>,
   { format, by }: { readonly format: number; readonly by: Requester | undefined },
 ): Promise<string | undefined> {
   if (format <= minFormat) return undefined;
+  const hellos = await liveHellos(parts, members);
+  const older = hellos.filter((hello) => hello.format < format).map(({ name }) => name);
+  if (older.length > 0) throw waitsForUpgrade(older);
+  const notice = wayBackNotice('metadata', minFormat, format);
+  if (notice !== undefined && by?.wantsNotice === true) throw new KvError('KV_NO_WAY_BACK', notice);
+  return notice;
+}
+
+/** Returns the hellos of the other members that respond. */
+export async function liveHellos(
+  { ownId, peers, liveness }: OtherMembers,
+  members: ClusterMetadata['members'],
+): Promise<readonly Hello[]> {
   const others = members.filter(
     ({ nodeId, state }) =>
       nodeId !== ownId && state !== 'removed' && liveness.stateOf(nodeId) !== 'down',
   );
   const hellos = await Promise.all(others.map(({ nodeId }) => helloOf(peers, nodeId)));
-  const older = hellos.flatMap((hello) => (hello && hello.format < format ? [hello.name] : []));
-  if (older.length > 0) throw waitsForUpgrade(older);
-  const notice = wayBackNotice('metadata', minFormat, format);
-  if (notice !== undefined && by?.wantsNotice === true) throw new KvError('KV_NO_WAY_BACK', notice);
-  return notice;
+  return hellos.filter((hello) => hello !== undefined);
 }
 
 /** Returns a peer's latest hello, probing the peer if there is none yet. */

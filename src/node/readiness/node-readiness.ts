@@ -34,6 +34,7 @@ export class NodeReadiness implements Readiness {
   #restoreAwaits: string | undefined;
   #stall: string | undefined;
   #shutOut: string | undefined;
+  #olderData: string | undefined;
 
   constructor(events: EventSink) {
     this.#events = events;
@@ -43,7 +44,7 @@ export class NodeReadiness implements Readiness {
     const state = this.#state;
     switch (state.kind) {
       case 'ready': {
-        const reason = this.#stall ?? this.#shutOut;
+        const reason = this.#stall ?? this.#shutOut ?? this.#olderData;
         return reason === undefined ? undefined : new KvError('KV_NOT_READY', reason);
       }
       case 'starting':
@@ -154,6 +155,19 @@ export class NodeReadiness implements Readiness {
     if (this.#shutOut === reason) return;
     this.#shutOut = reason;
     this.#announce(reason, 'is no longer refused by its peers');
+  }
+
+  /** Makes the node not ready until the format of its data is raised. Undefined ends that. */
+  setOlderData(reason: string | undefined): void {
+    this.#olderData = reason;
+    const message = reason ?? 'the metadata format is raised: accepts requests';
+    this.#events.emit({ kind: 'node', severity: 'info', message });
+    this.#notify();
+  }
+
+  /** Whether the node has started, and waits only for the voters to raise the format. */
+  hasOlderData(): boolean {
+    return this.#state.kind === 'ready' && this.#olderData !== undefined;
   }
 
   /** Makes the node not ready for as long as its disk does not work. Undefined ends that. */

@@ -1,6 +1,6 @@
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
-import { MODES_SINCE } from '../../core/metadata/metadata-format.js';
+import { needsRaise } from '../../core/releases.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
 import type { DataKey } from '../../core/version/data-key.js';
 import type { Coordinator } from '../coordinator/coordinator.js';
@@ -115,14 +115,14 @@ export function wireSerial(
   };
 }
 
-/** Starts the upkeep once serial namespaces can exist, and drops the lanes of moved ranges. */
+/** Starts the upkeep once the node may store Paxos state, and drops the lanes of moved ranges. */
 function followMetadata(
   { metadata }: NodeContext,
   { lanes, isOwned }: RangeStateParts,
   upkeep: Upkeep,
 ): void {
   const follow = (view: ClusterView | undefined): void => {
-    if (view === undefined || view.metadata.minFormat < MODES_SINCE) return;
+    if (view === undefined || needsRaise(view.metadata.settings)) return;
     lanes.keepOnly(isOwned);
     upkeep.start();
   };

@@ -1,3 +1,6 @@
+import { FINISHED_FORMAT } from '../../core/features.js';
+import { finishUpgrade } from '../../core/metadata/setting-changes.js';
+import { OLDEST_SERVED_FORMAT } from '../../core/releases.js';
 import { purgePolicyOf } from '../../core/repair/purge-policy.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { ClusterSettings } from '../../core/settings.js';
@@ -27,11 +30,10 @@ export function clusterOf(scheduler: Scheduler, options: SimOptions): SimCluster
     ...(options.fullDisks === true && { diskReserveBytes: DRILL_RESERVE_BYTES }),
   };
   cluster.settings = settingsOf(chanceOf(seed, 'settings'), graceMs);
-  // Format 12 concerns only Paxos. One seed in seven runs as in an upgrade that is not finished,
-  // which the bank cannot.
-  const usesPaxos = options.mode === 'serial' || options.mode === 'redis';
-  if (options.mode === 'bank' || (usesPaxos && seed % 7 !== 6)) cluster.finishUpgrade();
   if (options.churn === true) cluster.settings = withEarlyPurge(cluster.settings);
+  // One seed in seven runs as in an upgrade that is not finished.
+  const format = seed % 7 === 6 ? OLDEST_SERVED_FORMAT : FINISHED_FORMAT;
+  cluster.settings = finishUpgrade(cluster.settings, 0, format);
   // Without faults, the purge must not rely on the simulator's short repair cycle.
   if (options.churn === true && options.faults === 'none')
     cluster.startOptions = { ...cluster.startOptions, repairCycleMs: REPAIR_LIMITS.cycleMs };

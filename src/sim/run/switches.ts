@@ -1,4 +1,5 @@
 import { expected } from '../../core/errors.js';
+import { purgePolicyOf } from '../../core/repair/purge-policy.js';
 import type { Random } from '../../env/random.js';
 import type { KvNode } from '../../node/node.js';
 import type { SimCluster } from '../sim-cluster.js';
@@ -14,9 +15,9 @@ const SETTING_CHANGES = [
   { 'tombstone-grace': 'default', 'hint-window': 'default' },
   { 'tombstone-grace': '90s' },
   { 'hint-window': '55s' },
-  { 'early-purge': 'off' },
-  { 'early-purge': 'on' },
 ];
+/** The checks allow an early purge only in a run that began with it. */
+const PURGE_CHANGES = [{ 'early-purge': 'off' }, { 'early-purge': 'on' }];
 
 /** Switches a namespace's compression at intervals, and compacts the node that made the change. */
 export function switchCompression(cluster: SimCluster, random: Random, forMs: number): void {
@@ -32,8 +33,10 @@ export function switchCompression(cluster: SimCluster, random: Random, forMs: nu
 
 /** Changes the grace period, the hint window and the early purge at intervals. */
 export function switchSettings(cluster: SimCluster, random: Random, forMs: number): void {
+  const { isEarly } = purgePolicyOf(cluster.settings);
+  const changes = [...SETTING_CHANGES, ...(isEarly ? PURGE_CHANGES : [])];
   atIntervals({ cluster, random, forMs }, SETTINGS_INTERVAL_MS, ({ admin }) =>
-    admin.settings.call({ values: pick(SETTING_CHANGES, random), dryRun: false }, INTERVAL_MS),
+    admin.settings.call({ values: pick(changes, random), dryRun: false }, INTERVAL_MS),
   );
 }
 

@@ -1,4 +1,5 @@
 import { endedMs } from '../../core/repair/cut-offs.js';
+import { purgePolicyOf } from '../../core/repair/purge-policy.js';
 import { DATA_KEYS, decodeDataKey } from '../../core/version/data-key.js';
 import { decodeRecord } from '../../core/version/record-codec.js';
 import type { StoredRecord } from '../../core/version/record.js';
@@ -124,17 +125,15 @@ export class WatermarkWatch {
   /** The latest time at which a purged delete can have been written, or a purged value have expired. */
   #purgeableMs(isExpiry: boolean): number {
     const { clocks, cluster } = this.#parts.world;
-    const { graceMs, hintWindowMs, earlyPurgeSinceMs } = cluster.settings;
-    const isEarly = isExpiry && earlyPurgeSinceMs !== undefined;
+    const { graceMs, hintWindowMs } = cluster.settings;
+    const isEarly = isExpiry && purgePolicyOf(cluster.settings).isEarly;
     return clocks.highest().wallMs - (isEarly ? hintWindowMs : graceMs);
   }
 
   /** An owner that is not complete may also drop a tombstone whose successor the others have purged. */
   #isTooYoung({ disk }: SimMachine, key: Uint8Array, held: StoredRecord): boolean {
     if (held.version.ms > watermarkOnDisk(disk, key)) return false;
-    const { earlyPurgeSinceMs } = this.#parts.world.cluster.settings;
-    if (earlyPurgeSinceMs === undefined || !isExpiredValue(held))
-      return held.version.ms > this.#purgeableMs(false);
+    if (!isExpiredValue(held)) return held.version.ms > this.#purgeableMs(false);
     return endedMs(held) > this.#purgeableMs(true);
   }
 

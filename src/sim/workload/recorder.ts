@@ -1,3 +1,4 @@
+import { purgePolicyOf } from '../../core/repair/purge-policy.js';
 import { type ClusterSettings } from '../../core/settings.js';
 import type { Scheduler } from '../scheduler.js';
 import type { ClockWatch } from './clock-watch.js';
@@ -57,14 +58,15 @@ export class HistoryRecorder {
 
   end(operation: OpenOperation, result: HistoryResult): void {
     const { expiryMs, wallMs } = this.#clocks.highest();
-    const { graceMs, hintWindowMs, earlyPurgeSinceMs } = this.#settings;
+    const { graceMs, hintWindowMs } = this.#settings;
+    const { isEarly } = purgePolicyOf(this.#settings);
     operation.lowestWallMs = Math.min(operation.lowestWallMs, this.#clocks.lowestMs());
     operation.end = {
       at: this.#at++,
       ms: this.#scheduler.nowMs(),
       highestWallMs: expiryMs,
       forgottenMs: wallMs - graceMs,
-      expiredForgottenMs: earlyPurgeSinceMs === undefined ? undefined : wallMs - hintWindowMs,
+      expiredForgottenMs: isEarly ? wallMs - hintWindowMs : undefined,
       result,
     };
     const { trace } = this.#scheduler;

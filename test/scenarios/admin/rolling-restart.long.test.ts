@@ -289,10 +289,8 @@ describe('a rolling restart', () => {
     await operator.roll();
     expect(await operator.roll()).toMatchObject({ earlier: [], down: [] });
     expect(operator.stopped).toEqual([...ALL, ...ALL]);
-    const { namespaces, minFormat } = operator.cluster.view('n1').metadata;
+    const { namespaces } = operator.cluster.view('n1').metadata;
     expect(namespaces).toHaveLength(1);
-    // A restart must not end the way back.
-    expect(minFormat).toBeLessThanOrEqual(4);
   });
 
   it('does not count on a node that warms up, and the status shows it', async () => {

@@ -222,27 +222,24 @@ describe('a backup of three nodes', () => {
   );
 });
 
-it.each([false, true])(
-  'a backup commits an acknowledged serial write that exists only as votes (upgrading: %s)',
-  async (isUpgrading) => {
-    const stage = await SerialCluster.open({ isUpgrading });
-    stage.startOptions = { ...stage.startOptions, backupFiles: new MemoryMount() };
-    for (const { machine } of stage.running()) {
-      await stage.run(stage.drain(machine.name));
-      await stage.start(machine.name);
-    }
-    await stage.scheduler.advance(15_000);
-    const { client } = stage.client('writer', { endpoints: [clientAddressOf(X)], routing: 'any' });
-    const records = (): number => stage.machine(B).disk.keys(SHARD_FOLDER, DATA_KEYS).length;
-    stage.silenceOwners();
-    stage.steer(X, via(A, B));
-    await stage.run(client.put(`{${stage.partition}}k`, 'v', { namespace: NAMESPACE }));
-    stage.kill(X);
-    stage.kill(A);
-    // With a cut, the owner finishes its own proposals. The backup ends before its upkeep would.
-    if (!isUpgrading) stage.steer(B);
-    expect(records()).toBe(0);
-    expect((await backUp(stage, Y)).error).toBeUndefined();
-    expect(records()).toBe(1);
-  },
-);
+it('a backup commits an acknowledged serial write that exists only as votes', async () => {
+  const stage = await SerialCluster.open();
+  stage.startOptions = { ...stage.startOptions, backupFiles: new MemoryMount() };
+  for (const { machine } of stage.running()) {
+    await stage.run(stage.drain(machine.name));
+    await stage.start(machine.name);
+  }
+  await stage.scheduler.advance(15_000);
+  const { client } = stage.client('writer', { endpoints: [clientAddressOf(X)], routing: 'any' });
+  const records = (): number => stage.machine(B).disk.keys(SHARD_FOLDER, DATA_KEYS).length;
+  stage.silenceOwners();
+  stage.steer(X, via(A, B));
+  await stage.run(client.put(`{${stage.partition}}k`, 'v', { namespace: NAMESPACE }));
+  stage.kill(X);
+  stage.kill(A);
+  // The owner finishes its own proposals. The backup ends before its upkeep would.
+  stage.steer(B);
+  expect(records()).toBe(0);
+  expect((await backUp(stage, Y)).error).toBeUndefined();
+  expect(records()).toBe(1);
+});

@@ -104,12 +104,12 @@ describe('a new cluster that waits for its initial nodes', () => {
     expect(await cluster.failure(cluster.execute('n3', PUT))).toMatchObject(waiting(3, 4));
   });
 
-  it('ignores the setting once it holds data, and keeps its format', async () => {
+  it('ignores the setting once it holds data', async () => {
     const cluster = await forming(1);
     await cluster.execute('n1', PUT);
     cluster.kill('n1');
     await start(cluster, 'n1', 3);
     await cluster.execute('n1', PUT);
-    expect(cluster.view('n1').metadata.minFormat).toBe(1);
+    expect(cluster.view('n1').metadata.initialNodes).toBeUndefined();
   });
 });

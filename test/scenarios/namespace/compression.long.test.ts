@@ -36,7 +36,7 @@ const ratioOf = (cluster: BootedCluster, node = 'n1'): number =>
   cluster.at(node).metrics.value('kv_store_compression_ratio');
 
 it.each(NAMESPACE_MODES)('compaction and a restore follow the option in %s mode', async (mode) => {
-  const origin = await loggedCluster(1, { isUpgrading: true });
+  const origin = await loggedCluster(1);
   await addNamespace(origin, 'app', { mode });
   await fill(origin, 'app');
   await origin.run(alter(origin, 'app', 'snappy'));
@@ -45,10 +45,7 @@ it.each(NAMESPACE_MODES)('compaction and a restore follow the option in %s mode'
   await origin.start('n1');
   await compact(origin);
   expect(ratioOf(origin)).toBeLessThan(0.2);
-  expect(origin.at('n1').node.admin.describe().formats).toMatchObject({
-    metadataInUse: 8,
-    data: 3,
-  });
+  expect(origin.at('n1').node.admin.describe().formats).toMatchObject({ data: 3 });
   const backups = new BackupDir(origin);
   backups.take();
   const target = await loggedCluster(1, { seed: 2 });

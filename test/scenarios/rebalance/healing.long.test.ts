@@ -174,7 +174,9 @@ describe('healing', () => {
 
   it('writes nothing when it is turned off again', async () => {
     cluster = await ChangingCluster.of(3);
+    await cluster.untilVotersChosen();
+    const epoch = cluster.epoch('n1');
     await cluster.change('n1', { action: 'heal', afterMs: undefined });
-    expect(cluster.view('n1').metadata.minFormat).toBeLessThan(8);
+    expect(cluster.epoch('n1')).toBe(epoch);
   });
 });

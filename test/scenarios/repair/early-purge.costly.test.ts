@@ -39,8 +39,8 @@ const holders = (key: string) =>
   cluster.machines().flatMap(({ name }) => (cluster.keysOn(name).includes(key) ? name : []));
 const pass = (ms: number) => cluster.scheduler.advance(ms);
 const versionAgo = (ms: number) => ballotAt(Math.floor(cluster.machine('n1').clock.wallMs()) - ms);
-const set = (values: Record<string, string>, finishesUpgrade = false) =>
-  cluster.run(admin().settings.call({ values, dryRun: false, finishesUpgrade }, 5_000));
+const set = (values: Record<string, string>) =>
+  cluster.run(admin().settings.call({ values, dryRun: false }, 5_000));
 const alter = (name: string, edits: OptionEdits) =>
   cluster.run(admin().namespaces.change({ action: 'alter', name, ...edits }, 5_000));
 
@@ -233,15 +233,11 @@ it('no change keeps tombstones for longer while all owners of a range may be out
   await alter('default', { changesMs: 60_000 });
 });
 
-describe.each([
-  ['turning early-purge on', NEW_CLUSTER_SETTINGS, () => set({ 'early-purge': 'on' })],
-  ['finishing the upgrade', DEFAULT_SETTINGS, () => set({}, true)],
-])('%s loses no hint of an old version', (_, settings, turnOn) => {
+describe('turning early-purge on loses no hint of an old version', () => {
+  const turnOn = () => set({ 'early-purge': 'on' });
+
   async function holdHint(): Promise<void> {
-    await boot(
-      3,
-      settings === DEFAULT_SETTINGS ? settings : { ...settings, chosen: { 'early-purge': 'off' } },
-    );
+    await boot(3, { ...NEW_CLUSTER_SETTINGS, chosen: { 'early-purge': 'off' } });
     await cluster.run(admin().hints('pause', 'n3'));
     const key = utf8Encode('hinted');
     const dataKey = { namespace: 1, key, token: tokenOf(key) };
@@ -378,29 +374,6 @@ describe('an unfinished restore that is older than the hint window', () => {
   });
 });
 
-describe('an upgraded cluster', () => {
-  it('purges early only once its upgrade is finished, also what had expired before', async () => {
-    await boot(3, DEFAULT_SETTINGS);
-    await putExpiring('before');
-    await pass(BOUND_MS);
-    expect(holders('before')).toHaveLength(3);
-    expect(cluster.view('n1').metadata.minFormat).toBeLessThanOrEqual(10);
-    await expect(alter('default', { graceMs: 60_000 })).rejects.toMatchObject(REFUSED);
-    await set({}, true);
-    expect(cluster.view('n1').metadata.minFormat).toBe(12);
-    await putExpiring('after');
-    await untilPurged('after', 60_000 + BOUND_MS);
-    await cluster.run(admin().repair({ action: 'start', scope: {} }));
-    await untilPurged('before');
-  });
-
-  it('cannot finish while a node is down', async () => {
-    await boot(3, DEFAULT_SETTINGS);
-    await cluster.lose('n3');
-    await expect(set({}, true)).rejects.toMatchObject(REFUSED);
-  });
-});
-
 describe('with early-purge off', () => {
   const OFF = { 'early-purge': 'off' };
   const ON = { 'early-purge': 'on' };
@@ -454,11 +427,8 @@ describe('with early-purge off', () => {
     expect(cluster.at('n1').metrics.value('kv_node_hints_expired_total')).toBe(1);
   });
 
-  it('an upgrade is finished without a moment of early purge', async () => {
+  it('a cluster from before the early purge admits old versions, also as hints', async () => {
     await boot(4, DEFAULT_SETTINGS);
-    await set(OFF);
-    expect(cluster.view('n1').metadata.minFormat).toBe(10);
-    await set({}, true);
     await expect(putAt(versionAgo(86_400_000))).resolves.toMatchObject({ kind: 'written' });
     const key = cluster.keyWhere('n1', (replicas) => !replicas.includes('n1'));
     for (const name of ['n2', 'n3', 'n4']) await cluster.lose(name);

@@ -149,12 +149,9 @@ describe('a change of a user', () => {
 });
 
 describe('the metadata log', () => {
-  it('names authors only once security is in use, so that the log keeps its format', async () => {
-    await addNamespace('before');
-    expect(cluster.view('n1').metadata.minFormat).toBe(2);
+  it('names the author of a change', async () => {
     await change(CREATE);
     await addNamespace('after');
-    expect(events('n1')).toContain('namespace before is created"');
     expect(events('n1')).toContain('after is created (by an anonymous client from 10.0.0.8:1)');
   });
 

@@ -1,7 +1,6 @@
 import { statSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
-import { finishUpgrade } from '../../../src/core/metadata/setting-changes.js';
 import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { defined } from '../../support/defined.js';
 import {
@@ -60,21 +59,6 @@ describe('a write', () => {
     stage.steer(A, { ...via(B, C), commit: [B, C], holds: [B] });
     expect(await stage.call(A, ADD)).toMatchObject({ sums: [2] });
     expect(stage.verdict()).toBeUndefined();
-  });
-
-  it('uses neither offers nor kept receipts until the upgrade is finished', async () => {
-    const stage = await SerialCluster.open({ isUpgrading: true });
-    expect(await stepsOf(stage, ADD)).toBe('prepare prepare accept accept accept');
-    expect(stage.stateKeys(B, 'receipt')).toHaveLength(1);
-    expect(stage.view(D).metadata.minFormat).toBeLessThan(12);
-
-    const settings = finishUpgrade(stage.settings, stage.machine(D).clock.wallMs());
-    const change = { kind: 'set-settings', settings } as const;
-    await stage.run(stage.at(D).node.metadata.change(() => change, 5_000));
-    await stage.scheduler.advance(3_000);
-    expect(stage.view(D).metadata.minFormat).toBe(12);
-    expect(await stepsOf(stage, ADD)).toBe('prepare offer offer decide');
-    expect(await stage.call(Y, GET)).toMatchObject({ value: '2' });
   });
 
   it('syncs once on each owner, if other writes follow', async () => {

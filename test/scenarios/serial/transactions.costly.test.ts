@@ -2,7 +2,6 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import type { ClientRequest, ClientResult } from '../../../src/core/operations.js';
 import type { Step, StepResult } from '../../../src/core/serial/steps.js';
-import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
 import { formatVersion } from '../../../src/core/version/version.js';
 import { LaneWrite } from '../../../src/node/serial/lane-write.js';
 import { Resolver } from '../../../src/node/serial/resolver.js';
@@ -90,16 +89,6 @@ describe('a transaction across partitions', () => {
         kind: 'written',
       });
     expect(await read('a', 'b')).toEqual(['-5', '5']);
-  });
-
-  it('waits for the end of an upgrade', async () => {
-    const { call } = await wideCluster((cluster) => {
-      cluster.settings = DEFAULT_SETTINGS;
-    });
-    expect(await call(transact(TRANSFER))).toMatchObject({
-      reason: 'unfinished-upgrade',
-      hints: ['kv cluster upgrade --finish'],
-    });
   });
 
   it('keeps the total in every snapshot, while transfers cross on three nodes', async () => {

@@ -54,16 +54,11 @@ describe('a change of the settings', () => {
     expect(settingOf(settingsOn('n3'), 'latency-target')).toBe(10);
   });
 
-  it('keeps the way back open until it is made', async () => {
+  it('writes nothing if it changes nothing', async () => {
     await boot(3);
     const epoch = cluster.epoch('n1');
-    expect((await set(SHORT, true)).noWayBack).toContain('0.5.0');
+    await set(SHORT, true);
     await set({ ...LONG, 'latency-target': '10ms', 'hint-space': 'auto' });
-    const by = { wantsNotice: true, refusalAt: () => undefined };
-    const noticed = cluster
-      .at('n1')
-      .node.admin.settings.call({ values: SHORT, dryRun: false }, 5_000, by);
-    expect((await cluster.failure(noticed)).code).toBe('KV_NO_WAY_BACK');
     expect(cluster.epoch('n1')).toBe(epoch);
   });
 

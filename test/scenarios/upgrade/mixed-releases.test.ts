@@ -15,10 +15,9 @@ it('a cluster of two releases is healthy, so an upgrade can wait for that betwee
   expect(status).toMatchObject({ health: 'HEALTHY', alerts: [{ code: 'KV_MIXED_RELEASES' }] });
 });
 
-it('a node before the previous release cannot join, although it knows the stored format', async () => {
+it('a node before the previous release cannot join', async () => {
   const cluster = await ChangingCluster.of(3);
-  expect(cluster.view('n1').metadata.minFormat).toBeLessThan(10);
-  cluster.observer = knownFormats(new Map([['n4', 10]]));
+  cluster.observer = knownFormats(new Map([['n4', 11]]));
   const clusterId = cluster.at('n1').node.clusterId();
   const join = { kind: 'join', clusterId, seeds: [peerAddressOf('n1')] } as const;
   expect(await cluster.failure(cluster.start('n4', join))).toMatchObject({

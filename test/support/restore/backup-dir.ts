@@ -78,11 +78,10 @@ export function upkeepOf(run: NodeRun): LogUpkeep {
 /** Boots an empty cluster, at `atMs` if that is given. With `graceMs`, it purges tombstones that soon. */
 export async function loggedCluster(
   size: number,
-  { seed = 1, graceMs = 0, dc = 'dc1', atMs = 0, isUpgrading = false } = {},
+  { seed = 1, graceMs = 0, dc = 'dc1', atMs = 0 } = {},
 ): Promise<ChangingCluster> {
   const cluster = new ChangingCluster(new Scheduler(eachTurn), seed);
   cluster.observer = LOG_FINDER;
-  if (!isUpgrading) cluster.finishUpgrade();
   cluster.startOptions = { vnodes: 2, repairCycleMs: graceMs || 3_600_000 };
   cluster.locationOf = (host) => ({ host, rack: 'rack1', dc });
   if (graceMs > 0) cluster.settings = { ...cluster.settings, graceMs, hintWindowMs: graceMs };

@@ -71,15 +71,12 @@ export class SerialCluster extends BootedCluster {
 
   static async open({
     graceMs,
-    isUpgrading = false,
     ...spec
   }: Partial<NamespaceSpec> & {
     readonly graceMs?: number;
-    readonly isUpgrading?: boolean;
   } = {}): Promise<SerialCluster> {
     const stage = new SerialCluster(new Scheduler(eachTurn), 1);
     stage.startOptions = { vnodes: 4, repairCycleMs: graceMs ?? 3_600_000 };
-    if (!isUpgrading) stage.finishUpgrade();
     if (graceMs !== undefined)
       stage.settings = { ...stage.settings, graceMs, hintWindowMs: graceMs };
     stage.locationOf = (host) => ({
