@@ -1,4 +1,4 @@
-import type { Http2Server, Http2Stream } from 'node:http2';
+import type { Http2Server, Http2Stream, ServerOptions } from 'node:http2';
 import { Duplex } from 'node:stream';
 import type { Server } from '@grpc/grpc-js';
 
@@ -47,6 +47,11 @@ export function transportOf(call: object): object | undefined {
 export function http2ServersOf(server: Server): readonly Http2Server[] {
   const servers: unknown = Reflect.get(server, 'http2Servers');
   return servers instanceof Map ? ([...servers.keys()] as Http2Server[]) : [];
+}
+
+/** Sets options that gRPC does not pass on to Node.js. Call it before the server has a port or an injector. */
+export function setHttp2Options(server: Server, options: ServerOptions): void {
+  Object.assign(Reflect.get(server, 'commonServerOptions') ?? {}, options);
 }
 
 type Reader = (chunk: Buffer) => void;

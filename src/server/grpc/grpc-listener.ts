@@ -1,4 +1,4 @@
-import type { ServerHttp2Session, ServerHttp2Stream } from 'node:http2';
+import type { Http2Server, ServerHttp2Session, ServerHttp2Stream } from 'node:http2';
 import { createServer, type Server as NetServer, type Socket } from 'node:net';
 import { Server, ServerCredentials } from '@grpc/grpc-js';
 import { KvError } from '../../core/errors.js';
@@ -6,7 +6,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../env/log.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
 import { COMMON_OPTIONS } from '../../rpc/channel-options.js';
-import { http2ServersOf } from '../../rpc/grpc-internals/http2-objects.js';
+import { http2ServersOf, setHttp2Options } from '../../rpc/grpc-internals/http2-objects.js';
 import { pingRarelyWhileIdle, shareKeepaliveTimers } from '../../rpc/grpc-internals/idle-pings.js';
 import { bindHost, type HostPort } from '../../host/host-port.js';
 import type { PauseWatch } from '../../measures/pause-watch.js';
@@ -37,6 +37,17 @@ export interface ListenerBounds {
 export interface Call {
   getPeer(): string;
 }
+
+/**
+ * A client resets each call that expires or that it cancels. All calls of a connection may do so once
+ * a second, and four times in a row. Beyond that it is a flood, and HTTP/2 closes the connection.
+ */
+const RESETS = {
+  streamResetRate: LIMITS.connectionCalls,
+  streamResetBurst: 4 * LIMITS.connectionCalls,
+  // Node.js frees the place of a reset call a moment late, and rejects the calls that come first.
+  maxSessionRejectedStreams: 4 * LIMITS.connectionCalls,
+};
 
 const CONNECTION_KINDS = [
   { tls: false, auth: 'none' },
@@ -75,11 +86,11 @@ export class GrpcListener {
       'grpc.max_receive_message_length': receiveBytes,
       'grpc.max_concurrent_streams': LIMITS.connectionCalls,
     });
+    setHttp2Options(this.server, RESETS);
     this.#injector = this.server.createConnectionInjector(ServerCredentials.createInsecure());
     if (windowBytes !== undefined) this.#widenWindow(windowBytes);
     this.onSession(paceKeepalive);
-    for (const http2 of http2ServersOf(this.server))
-      http2.prependListener('stream', (_, headers) => capTimeout(headers));
+    for (const http2 of http2ServersOf(this.server)) screenStreams(http2);
     shareKeepaliveTimers(this.server, this.pauses.clock);
     this.#log = env.log.child(`grpc-${name}`);
     this.badFrames = env.metrics.counter({
@@ -179,6 +190,16 @@ export class GrpcListener {
     this.badFrames.inc();
     this.#log.warn('closed a connection that sent an invalid frame', { peer, why });
   }
+}
+
+/** Keeps from gRPC the streams that have ended already: its refusal of one would crash the process. */
+function screenStreams(http2: Http2Server): void {
+  const handlers = http2.listeners('stream');
+  http2.removeAllListeners('stream').on('stream', (stream, headers, ...rest) => {
+    capTimeout(headers);
+    if (stream.closed || stream.destroyed) stream.on('error', () => undefined);
+    else for (const handle of handlers) handle(stream, headers, ...rest);
+  });
 }
 
 /** The streams that stay open while their caller is idle. */

@@ -35,7 +35,7 @@ it('a client moves to a new connection on leave, and closes the old one after it
   const session = (call: FrameServerCall): void => {
     const headers = new Metadata();
     headers.set('kv-router', 'dc2');
-    headers.set('kv-format', '11');
+    headers.set('kv-format', '12');
     call.sendMetadata(headers);
     sessions.push(call);
   };

@@ -24,6 +24,7 @@ const FIELDS = [
   `${CLIENT_LAYER}.transport.keepaliveTimeMs`,
   'serverCall.call.stream.session',
   'server.http2Servers.keys',
+  'server.commonServerOptions',
   'server.keepaliveTimeMs',
   `${POOL}.getOrCreateSubchannel`,
   'subchannel.secureConnector.connect',
