@@ -18,6 +18,7 @@ exports.launch = function launch(main) {
   if (process.argv.some((word) => /^(?:node[: ])?(?:start|config)$/.test(word)))
     sizeThreadPool(process);
   if (process.platform !== 'win32') leaveTerminalAlone();
+  ignoreSigusr1();
   const unsettled = () => {
     process.exitCode ??= UNSETTLED;
   };
@@ -32,6 +33,15 @@ exports.launch = function launch(main) {
     timer.unref();
   });
 };
+
+/**
+ * Log rotation often sends SIGUSR1, on which Node.js would open its debugger to every local account.
+ * A listener replaces that handler, and the processes that this one forks inherit the flag.
+ */
+function ignoreSigusr1() {
+  process.on('SIGUSR1', () => undefined);
+  process.execArgv.push('--disable-sigusr1');
+}
 
 /**
  * When it ends, Node.js gives a terminal the settings that it had at the start. A background job may

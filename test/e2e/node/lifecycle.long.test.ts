@@ -148,6 +148,16 @@ describe('a node process', () => {
     expect(await process.ended).toEqual({ code: 0, signal: null });
   });
 
+  it('neither opens the debugger nor stops on SIGUSR1', async () => {
+    const { process } = await startNode(stage, 'n1', ['--init']);
+    process.signal('SIGUSR1');
+    process.signal('SIGHUP');
+    await process.line(/SIGHUP: log level/);
+    process.signal('SIGTERM');
+    expect(await process.ended).toEqual({ code: 0, signal: null });
+    expect(process.stderr).toBe('');
+  });
+
   it('reports why it is not ready after a store write fails, and recovers after a restart', async () => {
     // The shell limits files to 256 KiB, so writes to the store's log fail beyond that size.
     const limited = await startLimited();
