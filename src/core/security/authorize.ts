@@ -1,5 +1,6 @@
 import { KvError } from '../errors.js';
 import { isName } from '../metadata/names.js';
+import { isWrite, type ClientRequest } from '../operations.js';
 import { formatRateLimit, type NamespaceLimits } from '../rate-limit.js';
 import type { Caller } from './caller.js';
 import { ACTION_BITS, permits, ROUTED_BITS, type Action } from './rights.js';
@@ -79,6 +80,19 @@ function changesLimits(caller: Caller, { namespace, limits }: Need): boolean {
       formatRateLimit(given === 'off' ? undefined : given) !== formatRateLimit(current?.[name])
     );
   });
+}
+
+/** Returns what an operation needs. Reserving keys makes their writers wait, so it counts as writing. */
+export function actionOf(request: ClientRequest): 'read' | 'write' {
+  const reserves = request.kind === 'snapshot' && (request.turn?.holdMs ?? 0) > 0;
+  return reserves || isWrite(request) || request.direct?.role === 'hint' ? 'write' : 'read';
+}
+
+/** Takes the turn off a reader's snapshot. With an age of its own choice, it could abort any writer. */
+export function withinRole(caller: Caller, request: ClientRequest): ClientRequest {
+  if (request.kind !== 'snapshot' || request.turn === undefined) return request;
+  const isWriter = permits(caller.rights(), 'write', request.namespace);
+  return isWriter ? request : { ...request, turn: undefined };
 }
 
 /** Changing a user takes an admin, except that users may change their own password. */

@@ -2,15 +2,16 @@ import { asKvError, KvError } from '../../core/errors.js';
 import { isAvailable } from '../../core/features.js';
 import { LIMITS } from '../../core/limits.js';
 import type { NamespaceMode } from '../../core/metadata/cluster-metadata.js';
-import {
-  isWrite,
-  transactionMs,
-  type ClientRequest,
-  type ClientResult,
-} from '../../core/operations.js';
+import { transactionMs, type ClientRequest, type ClientResult } from '../../core/operations.js';
 import { RetryBudget } from '../../core/retry/retry-budget.js';
 import type { ScanRequest, ScanResult } from '../../core/scan/scan-messages.js';
-import { authorize, authorizeNeed, type Need } from '../../core/security/authorize.js';
+import {
+  actionOf,
+  authorize,
+  authorizeNeed,
+  withinRole,
+  type Need,
+} from '../../core/security/authorize.js';
 import type { Caller } from '../../core/security/caller.js';
 import { admittedCaller } from '../../core/security/requester.js';
 import type { PartitionSnapshot } from '../../core/snapshot.js';
@@ -119,16 +120,17 @@ class NodeAccess implements CallerAccess {
   }
 
   execute(
-    request: ClientRequest,
+    sent: ClientRequest,
     remainingMs: number,
     done: (result: ClientResult | KvError) => void,
   ): void {
     const { context, observer } = this.#shared;
-    const refusal = this.refusal(isWrite(request) ? 'write' : 'read', request.namespace);
+    const refusal = this.refusal(actionOf(sent), sent.namespace);
     if (refusal !== undefined) {
       done(refusal);
       return;
     }
+    const request = withinRole(this.#caller, sent);
     const observed: typeof done =
       observer?.watchesData() === true
         ? (result) => {

@@ -2,13 +2,12 @@ import { KvError } from '../../core/errors.js';
 import {
   declinedResult,
   isCountedPart,
-  isWrite,
   payloadBytes,
   resultValueBytes,
   type ClientRequest,
   type ClientResult,
 } from '../../core/operations.js';
-import { authorize } from '../../core/security/authorize.js';
+import { actionOf, authorize, withinRole } from '../../core/security/authorize.js';
 import type { NamespaceIds } from '../../core/views/slow-views.js';
 import type { CallContext } from './data-facade.js';
 import type { DataServiceEnv } from './data-service-env.js';
@@ -48,7 +47,7 @@ export function executeAuthorized(
   const request = sent.namespace === '' ? { ...sent, namespace: 'default' } : sent;
   const { kind, namespace } = request;
   const { caller } = context;
-  const action = isWrite(request) || request.direct?.role === 'hint' ? 'write' : 'read';
+  const action = actionOf(request);
   const refusal = authorize(caller, action, namespace);
   const isAudited = observer?.watchesData() === true;
   // The coordinator records a refusal or an access, so that each has one entry in the audit log.
@@ -65,8 +64,9 @@ export function executeAuthorized(
   }
   const startMs = clock.monotonicMs();
   const startedIn = facade.slow?.namespaces;
-  facade.execute(request, context, (result) => {
-    if (isAudited) observer.operation(caller, request, result);
+  const allowed = withinRole(caller, request);
+  facade.execute(allowed, context, (result) => {
+    if (isAudited) observer.operation(caller, allowed, result);
     recordIfSlow(env, arrival, { startMs, startedIn, result });
     done(result);
   });

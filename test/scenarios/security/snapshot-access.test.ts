@@ -1,6 +1,6 @@
 import { beforeAll, describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
-import type { ClientResult } from '../../../src/core/operations.js';
+import type { ClientRequest, ClientResult } from '../../../src/core/operations.js';
 import { Caller } from '../../../src/core/security/caller.js';
 import { LatencyMeter } from '../../../src/measures/latency-meter.js';
 import { NodeLogins, type LoginObserver } from '../../../src/node/login/node-logins.js';
@@ -13,7 +13,8 @@ import { addNamespace } from '../../support/redis/data-stage.js';
 import { createNamespace, putUser, TestMetadata } from '../../support/security/users.js';
 
 type Done = (result: ClientResult | KvError) => void;
-type Send = (caller: Caller, observer: LoginObserver, done: Done) => void;
+type Sent = { readonly caller: Caller; readonly request: ClientRequest };
+type Send = (sent: Sent, observer: LoginObserver, done: Done) => void;
 
 const SNAPSHOT = snapshotRequest('orders', [utf8Encode('k')], false);
 
@@ -24,21 +25,21 @@ beforeAll(async () => {
   await addNamespace(cluster, { name: 'orders' });
 });
 
-const throughClientPort: Send = (caller, observer, done) => {
+const throughClientPort: Send = ({ caller, request }, observer, done) => {
   const { node, process: clock } = cluster.at('n1');
   const facade: Partial<DataServiceEnv['facade']> = {
-    execute: (request, { remainingMs }, end) => node.execute(request, remainingMs, end),
+    execute: (asked, { remainingMs }, end) => node.execute(asked, remainingMs, end),
   };
   const meter = new LatencyMeter(clock);
   const env = { facade, clock, meter, observer, gate: observer } as unknown as DataServiceEnv;
   executeAuthorized(
     env,
-    { request: SNAPSHOT, context: { caller, remainingMs: 2_500 }, protocol: 'unary', unreadMs: 0 },
+    { request, context: { caller, remainingMs: 2_500 }, protocol: 'unary', unreadMs: 0 },
     done,
   );
 };
 
-const throughLogin: Send = (caller, observer, done) => {
+const throughLogin: Send = ({ caller, request }, observer, done) => {
   const { node, process: clock } = cluster.at('n1');
   const logins = new NodeLogins({
     node,
@@ -47,14 +48,14 @@ const throughLogin: Send = (caller, observer, done) => {
     random: cluster.random,
     timeoutMs: 2_500,
   });
-  logins.open(caller).execute(SNAPSHOT, 2_500, done);
+  logins.open(caller).execute(request, 2_500, done);
 };
 
 /** Returns a user who may read one of the namespaces `orders` and `other`. */
-function readerOf(namespace: string): Caller {
+function readerOf(namespace: string, role: 'reader' | 'writer' = 'reader'): Caller {
   const metadata = new TestMetadata(createNamespace('orders'), createNamespace('other'));
   const readable = metadata.current().namespaces.filter(({ name }) => name === namespace);
-  const grants = [{ role: 'reader', namespaces: readable.map(({ id }) => id) }] as const;
+  const grants = [{ role, namespaces: readable.map(({ id }) => id) }] as const;
   metadata.apply(putUser('app', { grants }));
   const subject = { cluster: 'test', kind: 'user', name: 'app', issuedMs: 1 } as const;
   return new Caller({ kind: 'certificate', subject }, '10.0.0.9:1', metadata.current);
@@ -77,7 +78,37 @@ describe.each([
       created: () => undefined,
     };
     const result = await cluster.run(
-      new Promise<ClientResult | KvError>((done) => send(readerOf(namespace), observer, done)),
+      new Promise<ClientResult | KvError>((done) =>
+        send({ caller: readerOf(namespace), request: SNAPSHOT }, observer, done),
+      ),
+    );
+    expect([result instanceof KvError ? result.code : result.kind, audited]).toEqual([end, [line]]);
+  });
+
+  it.each([
+    ['reader', 1_000, 'KV_FORBIDDEN', 'may not write'],
+    ['reader', 0, 'read', 'ran without a turn'],
+    ['writer', 1_000, 'read', 'ran with its turn'],
+    ['writer', 0, 'read', 'ran with its turn'],
+  ] as const)('by a %s with a turn of %i ms ends with %s: %s', async (...row) => {
+    const [role, holdMs, end, line] = row;
+    const audited: string[] = [];
+    const observer: LoginObserver = {
+      refused: (_, { need }) => void audited.push(`may not ${need.action}`),
+      operation: (_, ran) =>
+        void audited.push(`ran ${'turn' in ran && ran.turn ? 'with its' : 'without a'} turn`),
+      watchesData: () => true,
+      scanned: () => undefined,
+      created: () => undefined,
+    };
+    // The oldest age would abort every transaction that holds one of the keys.
+    const turn = { age: { ms: 1, logical: 0, writerHi: 0, writerLo: 0 }, holdMs };
+    const sent = {
+      caller: readerOf('orders', role),
+      request: { ...SNAPSHOT, turn } as ClientRequest,
+    };
+    const result = await cluster.run(
+      new Promise<ClientResult | KvError>((done) => send(sent, observer, done)),
     );
     expect([result instanceof KvError ? result.code : result.kind, audited]).toEqual([end, [line]]);
   });
