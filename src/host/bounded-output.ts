@@ -36,7 +36,8 @@ export class BoundedOutput {
   }
 
   write(line: string | Uint8Array): void {
-    const bytes = Buffer.from(line);
+    // A small Buffer would keep all 64 KiB of Node.js's pool alive.
+    const bytes = new Uint8Array(Buffer.from(line));
     if (this.#sizeBytes + bytes.length > KEPT_BYTES) this.droppedLines += 1;
     else {
       this.#lines.push(bytes);

@@ -65,7 +65,10 @@ export class FrameChannel implements FrameStream {
     if (stream === undefined) return this.#call.write(frame, written);
     if (!stream.writable) return false;
     const isCopied = frame.length <= COPIED_BYTES;
-    const first = Buffer.allocUnsafe(PREFIX + (isCopied ? frame.length : 0));
+    const size = PREFIX + (isCopied ? frame.length : 0);
+    // What waits behind other writes must not keep Node.js's pool alive.
+    const first =
+      stream.writableLength > 0 ? Buffer.allocUnsafeSlow(size) : Buffer.allocUnsafe(size);
     first[0] = 0;
     first.writeUInt32BE(frame.length, 1);
     if (isCopied) {

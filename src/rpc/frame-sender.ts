@@ -165,7 +165,7 @@ export class FrameSender<T> {
     const first = this.#queue.peek();
     const firstBytes = first === undefined ? 0 : this.#format.bytesOf(first);
     const roomBytes = Math.max(firstBytes, Math.min(this.#waitingBytes, messageBytes));
-    const writer = new ProtoWriter(takeSlab(roomBytes));
+    const writer = new ProtoWriter(takeSlab(roomBytes, this.#streamBytes > 0));
     const { sentAtMs } = this.#format;
     if (sentAtMs !== undefined) writeSentAt(writer, sentAtMs());
     let frameBytes = 0;

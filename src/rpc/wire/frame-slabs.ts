@@ -14,12 +14,15 @@ const pools = [1 / 32, 1 / 16, 1 / 8, 1 / 4, 1 / 2, 1, 5].map((frames) => ({
 }));
 const freeBySize = new Map(pools.map(({ sizeBytes, free }) => [sizeBytes, free]));
 
-/** Returns a buffer of at least `bytes`, for a frame that goes to `giveSlab` once it is sent. */
-export function takeSlab(bytes: number): Buffer {
+/**
+ * Returns a buffer of at least `bytes`, for a frame that goes to `giveSlab` once it is sent. A frame
+ * that waits behind others avoids Node.js's pool, because it could keep 64 KiB alive for long.
+ */
+export function takeSlab(bytes: number, waits = false): Buffer {
   if (bytes >= MIN_BYTES)
     for (const { sizeBytes, free } of pools)
       if (bytes <= sizeBytes) return free.pop() ?? Buffer.allocUnsafeSlow(sizeBytes);
-  return Buffer.allocUnsafe(bytes);
+  return waits ? Buffer.allocUnsafeSlow(bytes) : Buffer.allocUnsafe(bytes);
 }
 
 /** Returns a frame's buffer to the pool. Call it only after the network layer has copied the frame. */

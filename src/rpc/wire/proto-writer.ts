@@ -188,7 +188,9 @@ export class ProtoWriter {
   #reserve(bytes: number): void {
     const needed = this.#length + bytes;
     if (needed <= this.#bytes.length) return;
-    const larger = Buffer.allocUnsafe(Math.max(needed, 2 * this.#bytes.length));
+    const size = Math.max(needed, 2 * this.#bytes.length);
+    const isPooled = this.#bytes.length < this.#bytes.buffer.byteLength;
+    const larger = isPooled ? Buffer.allocUnsafe(size) : Buffer.allocUnsafeSlow(size);
     larger.set(this.#bytes.subarray(0, this.#length));
     this.#bytes = larger;
   }

@@ -5,13 +5,17 @@ import { Metadata } from '@grpc/grpc-js';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { KvService } from '../../../src/generated/kv/v1/kv.js';
 import { WINDOW_BYTES } from '../../../src/rpc/channel-options.js';
+import { nextTurn } from '../../../src/host/turn.js';
 import { Connection } from '../../../src/rpc/connection.js';
 import { FrameChannel } from '../../../src/rpc/frame-channel.js';
+import { FrameSender } from '../../../src/rpc/frame-sender.js';
+import { http2StreamOf } from '../../../src/rpc/grpc-internals/http2-objects.js';
 import { GrpcListener } from '../../../src/server/grpc/grpc-listener.js';
 import { rawMethod } from '../../../src/server/grpc/raw-method.js';
 import type { FrameServerCall } from '../../../src/server/grpc/serving-stream.js';
 import { SessionWindow } from '../../../src/server/grpc/session-window.js';
 import { Deferred } from '../../../src/stdx/deferred.js';
+import { defined } from '../../support/defined.js';
 import { realEnv } from '../../support/rpc/grpc-fixtures.js';
 
 let listener: GrpcListener;
@@ -108,5 +112,39 @@ it('a client gets the wide window only after it has sent quickly', async () => {
 
   expect(await windowAfter(5_000)).toEqual([65_535, 65_535]);
   expect(await windowAfter(500)).toEqual([WINDOW_BYTES, WINDOW_BYTES]);
+  session.destroy();
+});
+
+it('small frames that wait for a stalled stream keep no other memory alive', async () => {
+  const { session } = openRaw();
+  const call = await served.promise;
+  const stream = defined(http2StreamOf(call));
+  const channel = new FrameChannel(call, () => undefined);
+  stream.removeAllListeners('data').on('data', () => undefined);
+  channel.bypass();
+  const held = new Set<ArrayBufferLike>();
+  const sender = new FrameSender<number>({
+    chunkField: 5,
+    messageBytes: () => 1024,
+    bytesOf: () => 8,
+    write: (writer, item) => writer.uint(1, item),
+  });
+  sender.open({
+    write(frame, written) {
+      held.add(frame.buffer);
+      return channel.write(frame, written);
+    },
+  });
+  stream.cork();
+  for (let item = 1; item <= 200; item++) {
+    sender.push(item);
+    await nextTurn();
+    Buffer.allocUnsafe(Buffer.poolSize / 4);
+  }
+  const { writableBuffer } = stream as unknown as { writableBuffer: { chunk: Buffer }[] };
+  for (const { chunk } of writableBuffer) held.add(chunk.buffer);
+  expect(writableBuffer).toHaveLength(200);
+  const heldBytes = held.values().reduce((sum, { byteLength }) => sum + byteLength, 0);
+  expect(heldBytes).toBeLessThan(3 * Buffer.poolSize);
   session.destroy();
 });

@@ -30,6 +30,26 @@ describe('a bounded output', () => {
     expect(device.text).toBe(LINES.slice(0, 1024).join(''));
   });
 
+  it('holds no more memory than its lines, although other buffers come between them', () => {
+    const held = new Set<ArrayBufferLike>();
+    let isBlocked = true;
+    const output = new BoundedOutput((bytes) => {
+      if (isBlocked) return 'EAGAIN';
+      held.add(bytes.buffer);
+      return bytes.length;
+    });
+    for (const line of LINES) {
+      output.write(line);
+      output.write(Buffer.from('short\n'));
+      Buffer.allocUnsafe(Buffer.poolSize / 4);
+    }
+    isBlocked = false;
+    output.finish(5);
+    expect(held.values().reduce((sum, one) => sum + one.byteLength, 0)).toBeLessThanOrEqual(
+      2 ** 20,
+    );
+  });
+
   it('drops every line while a pipe is closed, and tells its next reader', () => {
     const { device, output } = failing('EPIPE');
     device.code = undefined;
