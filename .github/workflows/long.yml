@@ -18,12 +18,12 @@ jobs:
       matrix:
         project: [full-planted, full-seeds, full-drills, full-dev, full-timed]
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           # The upgrade drills build the earlier releases from the history.
           fetch-depth: 0
           persist-credentials: false
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v7
         with:
           node-version: 26
           cache: npm
