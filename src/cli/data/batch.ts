@@ -133,7 +133,8 @@ export class Batch {
     if (this.#needsNamespace && !fields.text('namespace'))
       return 'the key names no namespace, and the cluster has several: choose one with -n, such as -n default';
     const mismatch = namespaceMismatch(fields, this.#namespace);
-    return mismatch && `${mismatch}, or choose another with -n and pass --ignore-fields namespace`;
+    const also = this.#job.kind === 'get' ? '' : ' and pass --ignore-fields namespace';
+    return mismatch && `${mismatch}, or choose another with -n${also}`;
   }
 
   #fieldsOf(row: Row): Fields {

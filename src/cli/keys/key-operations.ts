@@ -126,7 +126,10 @@ export async function runBatch(
   ]);
   const input = await Input.open(files[0] ?? '-');
   const isLiteral = raw.some(({ flag }) => flag === 'key-encoding');
-  const reading = { isLiteral, ignoredFields: flags['ignore-fields'] };
+  // A read changes nothing, so -n alone may send it to another namespace than its lines name.
+  const isRedirected = job.kind === 'get' && raw.some(({ flag }) => flag === 'namespace');
+  const ignoredFields = [...(flags['ignore-fields'] ?? []), ...(isRedirected ? ['namespace'] : [])];
+  const reading = { isLiteral, ignoredFields };
   const write = (text: string): Promise<void> => caller.output.data(text);
   // A closed pipe ends the process before the writes in flight have settled.
   process.exitCode = job.kind === 'get' ? EXIT.done : EXIT.unread;

@@ -71,6 +71,16 @@ it('previews, imports, exports, deletes and restores the sample', async () => {
   });
 });
 
+it('a batch reads the keys of another namespace if -n names it, but does not write them', async () => {
+  const line = '{"key":"k","value":"new","namespace":"elsewhere"}';
+  await kv('namespace create stage');
+  await kv('put k staged -n stage');
+  const read = await kv('get --batch -n stage', line);
+  expect(JSON.parse(read.stdout)).toMatchObject({ value: 'staged', namespace: 'stage' });
+  for (const command of ['get --batch', 'put --batch -n stage', 'delete --batch -n stage'])
+    expect(await kv(command, line)).toMatchObject({ code: 2 });
+});
+
 it('an import, a batch and a mirror name an endpoint that responds', async () => {
   const live = endpoints.split(',')[0];
   const server = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1');
