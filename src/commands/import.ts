@@ -23,11 +23,11 @@ type ImportFlags = Interfaces.InferredFlags<typeof Import.flags & typeof Import.
 export default class Import extends ClientCommand {
   static override readonly summary = 'load keys and values from a CSV, TSV or JSON file';
 
-  static override readonly description = `Detects the format, separator and header, and shows them before the first write. Each row replaces the value of its key; if a key repeats, the last row wins. A file from \`kv export\` needs only -n. So do the lines of \`kv changes\`, which are stored as they arrive, deletions included. Input that is compressed with gzip is unpacked. If a file can be read in two ways, the command stops before it writes, and names the flag that decides.
+  static override readonly description = `Detects the format, separator and header, and shows them before the first write. Each row replaces the value of its key; if a key repeats, the last row wins. A file from \`kv export\` needs only -n. So do the lines of \`kv changes\`, which are stored as they arrive, deletions included. Input that is compressed with gzip is unpacked. If a file can be read in two ways, the command stops before it writes, and names all the flags that it needs.
 
 JSON may have any layout, including an array inside an object. --key and --value reach a nested field by its path, such as user.id or tags[0].
 
-Rows expire only if --ttl-column or --expiry-column names a column, or --ttl is given. The records of \`kv export\` and the JSON dumps of Redis bring their own expiries, and need no such flag. A row that has expired deletes its key.
+Rows expire only if --ttl-column or --expiry-column names a column, or --ttl is given. If the flags name several columns, the earliest time applies. The records of \`kv export\` and the JSON dumps of Redis bring their own expiries, and need no such flag. A row that has expired deletes its key.
 
 Several files are imported in order, as the parts of one export. Each table has its own header, and empty files are skipped.
 
@@ -97,13 +97,15 @@ After Ctrl-C, a crash or an outage, run the same command to resume.`;
     const beganMs = performance.now();
     const warnings = new Map<string, string>();
     const sample: Input['sample'] = {};
-    const reading = { encoding: flags.encoding, sample, warnings };
     const isNamed = raw.some((one) => one.type === 'flag' && one.flag === 'namespace');
     const impliedNamespace = isNamed ? undefined : (flags.namespace ?? 'default');
-    const parts = new ImportParts((path, profile) => Input.open(path, { profile, ...reading }), {
-      ...sourceOptions(flags),
-      impliedNamespace,
-    });
+    const parts = new ImportParts(
+      (path, profile, encoding) => Input.open(path, { profile, encoding, sample, warnings }),
+      {
+        ...sourceOptions(flags),
+        impliedNamespace,
+      },
+    );
     let warned = 0;
     const warn = async (): Promise<void> => {
       const fresh = this.wantsJson ? [] : [...warnings].slice(warned);

@@ -54,7 +54,7 @@ export async function openBatch(input: Input, reading: BatchReading): Promise<Ba
     const table = await openCsv(input, { keepTotals: true, ...header }, undefined);
     const fieldsOf = (row: Row): Fields => {
       if (row.doubt === undefined) return table.fieldsOf(row);
-      throw new Doubt(`${row.doubt}; only an import has these flags`);
+      throw new Doubt(`${row.doubt.message}; only an import has these flags`);
     };
     return { rows: table.rows, fieldsOf };
   }

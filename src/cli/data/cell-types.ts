@@ -1,5 +1,5 @@
 import { quoted } from '../../stdx/nearest.js';
-import { Doubt, RowError } from './file-errors.js';
+import { Doubt, RowError, type Assumed } from './file-errors.js';
 
 export type DecimalMark = 'point' | 'comma';
 type DateOrder = 'dmy' | 'mdy';
@@ -16,6 +16,7 @@ export interface TypeOptions {
 interface CellType<Style> {
   readonly noun: string;
   readonly flag: string;
+  readonly assumed: Assumed;
   readonly styles: readonly Style[];
   /** Returns the standard spelling, or undefined if the text is not valid in this style. */
   read(text: string, style: Style): string | undefined;
@@ -32,6 +33,7 @@ const NUMBER_CHARACTERS_MAX = 65_536;
 export const NUMBER: CellType<DecimalMark> = {
   noun: 'a number',
   flag: '--decimal',
+  assumed: { decimal: 'point' },
   styles: ['point', 'comma'],
   read(text, mark) {
     if (text.length > NUMBER_CHARACTERS_MAX) return undefined;
@@ -50,18 +52,21 @@ const MONTHS =
     ' ',
   );
 
-/** Returns the time at which a date such as `2026-01-31` begins in UTC, if the calendar has it. */
-export function startOfDay(iso: string): number | undefined {
-  // Date turns 30 February into a day in March.
-  const date = new Date(`${iso}T00:00:00Z`);
-  if (Number.isNaN(date.getTime()) || !date.toISOString().startsWith(`${iso}T`)) return undefined;
-  return date.getTime();
+/** Returns undefined if `Temporal` refuses a date, a time or a zone. */
+export function unlessImpossible<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (error instanceof RangeError) return undefined;
+    throw error;
+  }
 }
 
 /** Respells a date as `2026-01-31`. */
 export const DATE: CellType<DateOrder> = {
   noun: 'a date with a four-digit year and no time',
   flag: '--date-order',
+  assumed: { dateOrder: 'dmy' },
   styles: ['dmy', 'mdy'],
   read(text, order) {
     const [a = '', b = '', c = '', more] = text.toLowerCase().split(/[-/.,\s]+/, 4);
@@ -70,8 +75,8 @@ export const DATE: CellType<DateOrder> = {
     const isMonthFirst = named(a) > 0 || (order === 'mdy' && named(b) === 0);
     const [year, month, day] = /^\d{4}$/.test(a) ? [a, b, c] : isMonthFirst ? [c, a, b] : [c, b, a];
     const iso = `${year}-${String(named(month) || month).padStart(2, '0')}-${day.padStart(2, '0')}`;
-    if (more !== undefined || !/^\d{4}-\d\d-\d\d$/.test(iso)) return undefined;
-    return startOfDay(iso) === undefined ? undefined : iso;
+    if (more !== undefined || !/^\d{4}-(?:0\d|1[0-2])-\d\d$/.test(iso)) return undefined;
+    return unlessImpossible(() => Temporal.PlainDate.from(iso)) && iso;
   },
 };
 
@@ -107,7 +112,10 @@ export function converter<Style extends string>(
     if (first !== undefined && first === second) return first;
     const subject = `${quoted(text)} in column ${quoted(name)}`;
     if (first !== undefined)
-      throw new Doubt(`${subject} is ambiguous: pass ${type.flag} ${type.styles.join(' or ')}`);
+      throw new Doubt(
+        `${subject} is ambiguous: pass ${type.flag} ${type.styles.join(' or ')}`,
+        type.assumed,
+      );
     const other = type.styles.find((style) => type.read(text, style) !== undefined);
     throw new RowError(
       other === undefined

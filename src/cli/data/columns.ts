@@ -5,6 +5,7 @@ import type { Fields } from './rows.js';
 
 /** Maximum number of columns listed in a message. */
 const LISTED = 12;
+const WRAPPERS_MAX = 3;
 
 /** A column, followed by the names of fields inside it. */
 export type Path = readonly string[];
@@ -119,6 +120,23 @@ export function locate(row: Fields, path: Path): readonly [Fields | undefined, s
   let fields: Fields | undefined = row;
   for (let i = 0; i < path.length - 1; i++) fields = fields?.inside(path[i]!);
   return [fields, path[path.length - 1]!];
+}
+
+/** Returns the trimmed text at a path. It looks through MongoDB's `{"$date":…}` and DynamoDB's `{"N":…}`. */
+export function scalarAt(row: Fields, path: Path): string {
+  let [fields, name] = locate(row, path);
+  for (let depth = 0; depth < WRAPPERS_MAX; depth++) {
+    const inside = fields?.inside(name);
+    const [only, other] = inside?.names ?? [];
+    if (only === undefined || other !== undefined || !/^(?:\$\w+|[NS])$/.test(only)) break;
+    [fields, name] = [inside, only];
+  }
+  return fields?.text(name)?.trim() ?? '';
+}
+
+/** Returns a name in lower case and without punctuation. */
+export function plainName(name: string): string {
+  return name.toLowerCase().replaceAll(/[^a-z\d]/g, '');
 }
 
 /** Previews the first rows. A bad one is rejected later, when it is imported. */

@@ -1,6 +1,6 @@
 import type { CsvLayout, CsvOptions } from './csv-layout.js';
-import { filledCells } from './csv-splitter.js';
-import { invalidInput } from './file-errors.js';
+import { filledCells, type Dialect } from './csv-splitter.js';
+import { Doubt, invalidInput } from './file-errors.js';
 import type { Input } from './input.js';
 import type { Row } from './rows.js';
 
@@ -38,6 +38,8 @@ export class CsvBody {
   readonly #titles: readonly string[];
   readonly #folded: readonly string[];
   #isFirst = true;
+  /** A row has shown that the file's backslashes are ordinary text. */
+  #isLiteral: boolean;
 
   constructor(input: Input, heading: Heading, options: BodyOptions) {
     this.#input = input;
@@ -45,6 +47,7 @@ export class CsvBody {
     this.#options = options;
     this.#titles = heading.titles.map(asTitle);
     this.#folded = this.#titles.map((title) => title.toLowerCase());
+    this.#isLiteral = heading.layout.rows.some(hasLiteralBackslash);
   }
 
   async *of(source: AsyncIterable<readonly Row[]>): AsyncGenerator<readonly Row[]> {
@@ -110,16 +113,31 @@ export class CsvBody {
   }
 
   /** Says how else a row's place, backslashes or quotes can be read. */
-  #doubtAbout(row: Row): string | undefined {
-    const { line, text, cells = [] } = row;
+  #doubtAbout(row: Row): Doubt | undefined {
+    const { line, text } = row;
     const { hasHeader, layout } = this.#heading;
-    const { dialect, first } = layout;
+    const { dialect } = layout;
     const { keepHeaders, escape, quote } = this.#options;
     if (this.#isFirst && !hasHeader && keepHeaders !== true && isAboveNumbers(layout.rows))
-      return `the row may be a header: pass --header-line ${line} to skip it, or --keep-headers if it is data`;
-    if (escape === undefined && seemsEscaped(row, dialect))
-      return 'the backslashes may be escapes: pass --escape backslash if they are, or --escape none to keep them';
-    if (quote !== undefined) return undefined;
+      return new Doubt(
+        `the row may be a header: pass --header-line ${line} to skip it, or --keep-headers if it is data`,
+        { headerLine: line },
+      );
+    if (escape === undefined && !this.#isLiteral && text.includes('\\')) {
+      this.#isLiteral = hasLiteralBackslash(row);
+      if (seemsEscaped(row, dialect, this.#titles.length))
+        return new Doubt(
+          'the backslashes may be escapes: pass --escape backslash if they are, --escape twice for cqlsh, or --escape none to keep them',
+          { escape: 'none' },
+        );
+    }
+    const problem = quote === undefined ? this.#quoteProblem(row) : undefined;
+    return problem === undefined ? undefined : new Doubt(problem, { quote: dialect.quote });
+  }
+
+  #quoteProblem({ text, cells = [] }: Row): string | undefined {
+    const { hasHeader, layout } = this.#heading;
+    const { dialect, first } = layout;
     if (!text.includes(dialect.quote))
       return text.includes("'") && cells.some(isSingleQuoted)
         ? 'a field is in single quotes: pass --quote single to remove them, or --quote double to keep them'
@@ -163,21 +181,33 @@ function joinsRows(text: string, separator: string, width: number): boolean {
   return lines > 1;
 }
 
-/** Whether a row has backslashes, each of which begins an escape, and no doubled or stray quote. */
-function seemsEscaped({ text }: Row, { separator, quote }: CsvLayout['dialect']): boolean {
-  if (!text.includes('\\')) return false;
-  const escapable = `\\"nrt0x\r\n${separator}`;
-  let hasEscape = false;
+/** Whether a row has a backslash before a letter that no program escapes, as in `CORP\ada`. */
+function hasLiteralBackslash({ text }: Row): boolean {
+  return text.matchAll(/\\([^])/gu).some(([, next = '']) => /(?![bfnrtuvxNZ])\p{L}/u.test(next));
+}
+
+/**
+ * Standard CSV has no escapes, so a row is in doubt only if each of its backslashes may begin one, it has
+ * no doubled or stray quote, and one of these holds:
+ * - A backslash stands before a quote or a separator, and the row is irregular without escapes.
+ * - It has `\n` or the like, and is written as databases do: with tabs or bars, or with `\N` for null.
+ * - It has no `\n` or the like, but a doubled backslash or one at its end.
+ */
+function seemsEscaped(row: Row, { separator, quote }: Dialect, width: number): boolean {
+  const { text, cells = [] } = row;
+  const has = { guard: false, letter: false, double: false };
   for (let at = 0; at < text.length; at++) {
     if (text[at] === '\\') {
       const next = text[++at] ?? '\n';
-      if (escapable.includes(next)) hasEscape = true;
-      // Databases write \N for null, which is the same text in both readings.
+      if ('nrt0x'.includes(next)) has.letter = true;
+      else if ('\\\r\n'.includes(next)) has.double = true;
+      else if (next === '"' || next === separator) has.guard = true;
       else if (next !== 'N') return false;
     } else if (text[at] === quote) {
       const isEdge = [text[at - 1], text[at + 1]].some((one) => (one ?? separator) === separator);
       if (!isEdge) return false;
     }
   }
-  return hasEscape;
+  if (has.guard && (row.hasStrayQuote === true || cells.length !== width)) return true;
+  return has.letter ? '\t|'.includes(separator) || cells.includes('\\N') : has.double;
 }

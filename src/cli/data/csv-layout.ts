@@ -1,7 +1,7 @@
 import { quoted } from '../../stdx/nearest.js';
 import { findColumn } from './columns.js';
 import { CsvSplitter, filledCells, type Dialect } from './csv-splitter.js';
-import { invalidInput } from './file-errors.js';
+import { invalidInput, Undecided } from './file-errors.js';
 import type { Input } from './input.js';
 import { peekRows, type Row } from './rows.js';
 
@@ -85,8 +85,9 @@ export async function detectLayout(
   const layout = choose(input, layouts, search);
   const { separator, isSpaced } = layout.dialect;
   if (isBare && isSpaced && space === undefined)
-    throw invalidInput(
+    throw new Undecided(
       `${input.name} has a space after each separator: pass --separator '${separator} ' to remove it, or --separator '${separator}' to keep it`,
+      { separator },
     );
   checkRowsAbove(input, layout, wanted);
   return layout;
@@ -112,8 +113,9 @@ function choose(input: Input, layouts: CsvLayout[], search: Search): CsvLayout {
   const [one, other] = [best, next].map(({ dialect }) =>
     dialect.separator === '\t' ? 'tab' : quoted(dialect.separator),
   );
-  throw invalidInput(
+  throw new Undecided(
     `${input.name}: the separators ${one} and ${other} both fit: choose one with --separator`,
+    { separator: best.dialect.separator },
   );
 }
 
@@ -209,8 +211,9 @@ function checkRowsAbove(input: Input, { first, rows }: CsvLayout, wanted: readon
         filledCells(row) >= Math.min(2, filledCells(first))),
   );
   if (ambiguous === undefined) return;
-  throw invalidInput(
+  throw new Undecided(
     `${input.name}, line ${ambiguous.line}: this row may be data: pass --header-line ${first.line} to skip it, or name the columns with --columns`,
+    { headerLine: first.line },
   );
 }
 

@@ -193,7 +193,7 @@ function cellReader(
   });
   const fieldsOf = (row: Row): Fields => {
     const { cells = [], problem, doubt } = row;
-    if (doubt !== undefined) throw new Doubt(doubt);
+    if (doubt !== undefined) throw doubt;
     if (problem !== undefined) throw new RowError(problem);
     if (!fits(row))
       throw new RowError(`the row has ${countOf(cells.length, 'field')}, not ${columns.length}`);
@@ -221,6 +221,7 @@ function unescaped(cell: string, escape: CsvTableOptions['escape']): string {
     if (!isEscaped) return cell;
     throw new Doubt(
       'the text may be escaped twice, as cqlsh writes it: pass --escape twice if it is, or --escape once',
+      { escape: 'once' },
     );
   }
   if (!isEscaped) throw new RowError('the text is not escaped twice: pass --escape once');

@@ -1,12 +1,14 @@
 import { quoted } from '../../stdx/nearest.js';
-import { converter, DATE, type TypeOptions } from './cell-types.js';
+import { converter, DATE, unlessImpossible, type TypeOptions } from './cell-types.js';
 import { Doubt, RowError } from './file-errors.js';
 import { checkedExpiry, parseTime } from './records.js';
 import { amountIn, DAY_MS, TIME_CHARACTERS_MAX, UNIX_TIME_MIN_S } from './ttl-text.js';
 
 export interface ExpiryOptions extends Pick<TypeOptions, 'dateOrder'> {
-  /** The zone of an expiry that names none, as `Z` or an offset. */
+  /** The zone of an expiry that names none, as `timeZoneNamed` returns it. */
   readonly timeZone?: string | undefined;
+  /** Which reading to take of a time that the zone's clocks repeat or skip. */
+  readonly clockChange?: 'earlier' | 'later' | undefined;
 }
 
 /** A date without separators. With 8, 12, 14 or 17 digits, it is no likely Unix time. */
@@ -19,6 +21,13 @@ const UNIX_TIME_MAX_MS = Date.UTC(2300, 0);
 /** The end of the year 9999, in any zone, is a common way to say "never". */
 const isLastDay = (timeMs: number): boolean => Math.abs(timeMs - Date.UTC(10_000, 0)) < 2 * DAY_MS;
 
+/** Returns the standard name of a zone. It knows no abbreviation, because EST may mean New York in summer too. */
+export function timeZoneNamed(text: string): string | undefined {
+  if (/^(?:Z|UTC|GMT)$/i.test(text)) return 'UTC';
+  if (!/^(?:[+-][\d:]+|[a-z][\w/+-]{4,})$/i.test(text)) return undefined;
+  return unlessImpossible(() => new Temporal.ZonedDateTime(0n, text).timeZoneId);
+}
+
 export const isCompactDate = (text: string): boolean => COMPACT.test(text);
 
 /**
@@ -27,8 +36,9 @@ export const isCompactDate = (text: string): boolean => COMPACT.test(text);
  */
 export function expiryReader(
   { name, sample }: { readonly name: string; readonly sample: readonly string[] },
-  { dateOrder, timeZone = /(?:utc|gmt)\W*$/i.test(name) ? 'Z' : undefined }: ExpiryOptions = {},
+  options: ExpiryOptions = {},
 ): (text: string) => number {
+  const { dateOrder, timeZone = /(?:utc|gmt)\W*$/i.test(name) ? 'UTC' : undefined } = options;
   const dayOf = converter(DATE, { name, sample: sample.map((one) => split(one).day) }, dateOrder);
   // A date with its hour, such as 2030013112, is a likely Unix time too.
   const hasHours =
@@ -38,13 +48,24 @@ export function expiryReader(
     const { day, clock, zone } = split(text);
     const isDay = DATE.styles.some((order) => DATE.read(day, order) !== undefined);
     const time = `${isDay ? dayOf(day) : day} ${clock ?? '00:00'}`;
-    const timeMs = parseTime(time + (zone || (timeZone ?? 'Z')));
-    const subject = `the expiry ${quoted(text)}`;
-    if (timeMs === undefined)
-      throw new RowError(`${subject} is not a Unix time or a time such as 2030-01-31T12:00:00Z`);
+    const place = zone === '' ? (timeZone ?? 'UTC') : timeZoneNamed(zone);
+    const wallMs = parseTime(`${time}Z`);
+    const subject = (): string => `the expiry ${quoted(text)}`;
+    if (wallMs === undefined || place === undefined)
+      throw new RowError(`${subject()} is not a Unix time or a time such as 2030-01-31T12:00:00Z`);
     if (zone === '' && timeZone === undefined)
-      throw new Doubt(`${subject} has no time zone: give one with --time-zone, such as UTC`);
-    return timeMs;
+      throw new Doubt(
+        `${subject()} has no time zone: give one with --time-zone, such as UTC or Europe/Berlin`,
+        { timeZone: 'UTC' },
+      );
+    // A day begins at its first moment, even if the clocks skip or repeat midnight.
+    const choice = clock === undefined ? 'compatible' : (options.clockChange ?? 'reject');
+    const timeMs = inZone(wallMs, place, choice);
+    if (timeMs !== undefined) return timeMs;
+    throw new Doubt(
+      `the clocks of ${place} repeat or skip ${subject()}: pass --clock-change earlier or later`,
+      { clockChange: 'later' },
+    );
   };
   return (text) => {
     const amount = isCompactDate(text) ? undefined : amountIn(text);
@@ -65,6 +86,19 @@ export function expiryReader(
   };
 }
 
+/** Returns when the clocks of a zone show what those of UTC show at `wallMs`. */
+function inZone(
+  wallMs: number,
+  zone: string,
+  disambiguation: 'compatible' | 'earlier' | 'later' | 'reject',
+): number | undefined {
+  if (zone === 'UTC') return wallMs;
+  const wall = new Date(wallMs).toISOString().slice(0, -1);
+  return unlessImpossible(
+    () => Temporal.ZonedDateTime.from(`${wall}[${zone}]`, { disambiguation }).epochMilliseconds,
+  );
+}
+
 /** Splits a time into its date, its time on the 24-hour clock, and its zone. */
 function split(text: string): { day: string; clock?: string; zone: string } {
   const [, year, month, date, hour, minute = '', second = '00', fraction = '0', offset = ''] =
@@ -82,11 +116,8 @@ function split(text: string): { day: string; clock?: string; zone: string } {
   return {
     day: time.slice(0, match.index),
     clock: `${isHalf ? (Number(hours) % 12) + (/p/i.test(half) ? 12 : 0) : Number(hours)}${rest}`,
-    // JavaScript and Go put the zone's name after its offset.
-    zone: zone
-      .toUpperCase()
-      .replace(/^(?:GMT|UTC)?([+-][\d:]+)(?: \(.*\)| [A-Z]{3,5})?$/, '$1')
-      .replace(/^GMT$/, 'Z'),
+    // JavaScript, Go and Java put the zone's name after its offset.
+    zone: zone.replace(/^(?:GMT|UTC)?(Z|[+-][\d:]+)(?: \(.*\)| [A-Z]{3,5}|\[.*\])?$/i, '$1'),
   };
 }
 

@@ -1,22 +1,38 @@
 import { nearest, quoted } from '../../stdx/nearest.js';
 import { shellQuote } from '../../stdx/shell-words.js';
+import { listColumns } from './columns.js';
 import { Doubt } from './file-errors.js';
 import type { Fields } from './rows.js';
+import type { FieldFlag } from './unused-fields.js';
+
+/** The most fields that one message names. */
+const NAMED_MAX = 12;
 
 /** Returns the function that throws a Doubt for a field that is not `known`. `flagOf` may name another way on. */
 export function fieldCheck(
   known: Iterable<string>,
-  flagOf?: (fields: Fields, name: string) => string | undefined,
+  flagOf?: (fields: Fields, name: string) => FieldFlag | undefined,
 ): (fields: Fields) => void {
   const names = new Set(known);
   return (fields) => {
-    const name = fields.names.find((one) => !names.has(one));
-    if (name === undefined) return;
-    const flag = flagOf?.(fields, name);
-    const near = nearest(name, [...names]);
-    const fix = flag ? `pass ${flag}` : near ? `rename it to ${quoted(near)}` : 'remove it';
+    const unknown = fields.names.filter((one) => !names.has(one)).slice(0, NAMED_MAX);
+    if (unknown.length === 0) return;
+    // A field that a flag can apply gets a message of its own.
+    const flagged = unknown.find((one) => flagOf?.(fields, one) !== undefined);
+    const named = flagged === undefined ? unknown : [flagged];
+    const flag = flagged === undefined ? undefined : flagOf?.(fields, flagged);
+    const fixes = named.flatMap((name) => {
+      const near = nearest(name, [...names]);
+      return near === undefined
+        ? []
+        : `rename ${named.length > 1 ? quoted(name) : 'it'} to ${quoted(near)}`;
+    });
+    const [noun, verb, them] = named.length > 1 ? ['fields', 'are', 'them'] : ['field', 'is', 'it'];
+    const fix = flag ? `pass ${flag.typed}` : fixes.join(', ') || `remove ${them}`;
+    const list = named.map((name) => name.replaceAll(',', '\\,')).join(',');
     throw new Doubt(
-      `the field ${quoted(name)} is unknown: ${fix}, or pass --ignore-fields ${shellQuote(name)}`,
+      `the ${noun} ${listColumns(named)} ${verb} unknown: ${fix}, or pass --ignore-fields ${shellQuote(list)}`,
+      flag?.assumed ?? { ignoredFields: named },
     );
   };
 }

@@ -1,6 +1,32 @@
 import type { ErrorReason } from '../../core/error-reasons.js';
-import { KvError } from '../../core/errors.js';
+import { KvError, type ErrorCode } from '../../core/errors.js';
 import { asError } from '../../stdx/as-error.js';
+
+type TextOption =
+  | 'key'
+  | 'value'
+  | 'encoding'
+  | 'separator'
+  | 'quote'
+  | 'timeZone'
+  | 'keyEncoding'
+  | 'valueEncoding'
+  | 'valueEncodingColumn'
+  | 'ttlColumn'
+  | 'expiryColumn';
+
+/** One way to take a refusal's advice, as options of an import. It serves only to find the next refusal. */
+export interface Assumed extends Readonly<Partial<Record<TextOption, string | undefined>>> {
+  readonly entries?: true;
+  readonly headerLine?: number;
+  readonly ignoredFields?: readonly string[];
+  readonly escape?: 'none' | 'once';
+  readonly decimal?: 'point';
+  readonly dateOrder?: 'dmy';
+  readonly ttlUnit?: 's';
+  readonly zeroMeans?: 'never';
+  readonly clockChange?: 'later';
+}
 
 /** Thrown for a problem with one row. The other rows are still processed. */
 export class RowError extends Error {
@@ -11,7 +37,24 @@ export class RowError extends Error {
  * Thrown for a row that has two readings. Its message names the flag that decides. An import looks
  * for doubts before its first write, so only a late row of a pipe is rejected for one.
  */
-export class Doubt extends RowError {}
+export class Doubt extends RowError {
+  readonly assumed: Assumed;
+
+  constructor(message: string, assumed: Assumed = {}) {
+    super(message);
+    this.assumed = assumed;
+  }
+}
+
+/** Refuses input until a flag says how to read it. */
+export class Undecided extends KvError {
+  readonly assumed: Assumed;
+
+  constructor(message: string, assumed: Assumed, code: ErrorCode = 'KV_INPUT_INVALID') {
+    super(code, message);
+    this.assumed = assumed;
+  }
+}
 
 /** Builds the error for input that cannot be read any further. */
 export function invalidInput(message: string, reason?: ErrorReason): KvError {

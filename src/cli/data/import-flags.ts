@@ -4,8 +4,8 @@ import { KEY_ENCODINGS } from '../../host/key-encoding.js';
 import { quoted } from '../../stdx/nearest.js';
 import { ignoreFieldsFlag } from '../keys/record-flags.js';
 import { ESCAPES } from './csv-layout.js';
+import { timeZoneNamed } from './expiry-text.js';
 import type { SourceOptions } from './import-source.js';
-import { parseTime } from './records.js';
 import { FILE_FORMATS } from './table.js';
 import { encodingNamed } from './transcoder.js';
 import { TTL_UNITS } from './ttl-text.js';
@@ -42,10 +42,15 @@ export const SOURCE_FLAGS = {
     summary: 'how the value is written; it is stored decoded',
     options: KEY_ENCODINGS,
   })(),
+  'value-encoding-column': Flags.string({
+    helpValue: 'COLUMN',
+    summary: 'column or JSON path that says how each value is written; true stands for base64',
+  }),
   'ttl-column': Flags.string({
     helpValue: 'COLUMN',
     summary: "column or JSON path that holds each row's time to live, such as 3600 or 12h",
-    exclusive: ['expiry-column'],
+    multiple: true,
+    multipleNonGreedy: true,
   }),
   'ttl-unit': Flags.option({
     summary: 'unit of the numbers in --ttl-column [default: s for ttl, h for ttl_hours, and so on]',
@@ -55,10 +60,11 @@ export const SOURCE_FLAGS = {
   'expiry-column': Flags.string({
     helpValue: 'COLUMN',
     summary: 'column or JSON path that holds when each row expires, as a Unix time or a date',
+    multiple: true,
+    multipleNonGreedy: true,
   }),
   'no-expiry-column': Flags.boolean({
-    summary: 'a column such as ttl or expires_at is only data',
-    exclusive: ['ttl-column', 'expiry-column'],
+    summary: 'a column such as ttl or expires_at is only data, unless a flag names it',
   }),
   'zero-means': Flags.option({
     summary: 'what 0, or the start of 1970, means as a TTL or an expiry',
@@ -66,15 +72,22 @@ export const SOURCE_FLAGS = {
   })(),
   'ignore-fields': ignoreFieldsFlag(),
   'time-zone': Flags.string({
-    helpValue: 'UTC|+HH:MM',
-    summary: 'zone of the times in --expiry-column that name none',
+    helpValue: 'ZONE',
+    summary: 'zone of the times in --expiry-column that name none: Europe/Berlin, UTC or +01:00',
     dependsOn: ['expiry-column'],
     parse: async (text) => {
-      if (parseTime(`2030-01-01T00:00 ${text.toUpperCase()}`) !== undefined)
-        return text.toUpperCase();
-      throw badUsage(`--time-zone: ${quoted(text)} is not UTC or an offset such as +01:00`);
+      const zone = timeZoneNamed(text);
+      if (zone !== undefined) return zone;
+      throw badUsage(
+        `--time-zone: ${quoted(text)} is unknown or ambiguous: give a name such as Europe/Berlin, UTC, or an offset such as +01:00`,
+      );
     },
   }),
+  'clock-change': Flags.option({
+    summary: 'which reading to take of a time that daylight saving repeats or skips',
+    options: ['earlier', 'later'] as const,
+    dependsOn: ['expiry-column'],
+  })(),
   entries: Flags.boolean({
     summary: 'read a JSON object from key to value; --rows names a nested one',
   }),
@@ -162,6 +175,7 @@ export function sourceOptions(
   return {
     key: flags.key,
     value: flags.value,
+    encoding: flags.encoding,
     format: flags.format,
     separator: flags.separator,
     quote: flags.quote && QUOTES[flags.quote],
@@ -178,10 +192,12 @@ export function sourceOptions(
     entries: flags.entries,
     keyEncoding: flags['key-encoding'],
     valueEncoding: flags['value-encoding'],
+    valueEncodingColumn: flags['value-encoding-column'],
     ttlColumn: flags['ttl-column'],
     ttlUnit: flags['ttl-unit'],
     expiryColumn: flags['expiry-column'],
     timeZone: flags['time-zone'],
+    clockChange: flags['clock-change'],
     zeroMeans: flags['zero-means'],
     noExpiryColumn: flags['no-expiry-column'],
     ignoredFields: flags['ignore-fields'],

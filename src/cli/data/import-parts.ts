@@ -1,8 +1,9 @@
 import { badUsage, KvError } from '../../core/errors.js';
-import { quoted } from '../../stdx/nearest.js';
-import { invalidInput } from './file-errors.js';
+import { nearest, quoted } from '../../stdx/nearest.js';
+import { invalidInput, Undecided } from './file-errors.js';
 import { checkRows, openSource, type ImportSource, type SourceOptions } from './import-source.js';
 import type { FileProfile, Input } from './input.js';
+import { allRefusals } from './missing-flags.js';
 import type { Row } from './rows.js';
 
 /** The ending of the files that an import leaves beside its input. */
@@ -24,16 +25,19 @@ export interface PartRow extends Row {
 }
 
 type Progress = (rows: number, share: number | undefined) => Promise<void>;
-type Open = (path: string, profile?: FileProfile) => Promise<Input>;
+type Open = (path: string, profile?: FileProfile, encoding?: string) => Promise<Input>;
 
 /** The files of one import, read as one sequence of rows. Each has its own layout. */
 export class ImportParts {
   /** The files that are not empty. */
-  readonly parts: Part[] = [];
-  readonly options: SourceOptions;
+  parts: Part[] = [];
+  options: SourceOptions;
   emptyRows = 0;
   readonly #open: Open;
   readonly #inputs = new Set<Input>();
+  /** What a repeated check reuses: the profile of a file, and the text of a pipe. */
+  readonly #profiles = new Map<string, FileProfile>();
+  readonly #pipes = new Map<string, Input>();
   #current: Input | undefined;
   #checkedRows = 0;
   #doneBytes = 0;
@@ -53,9 +57,25 @@ export class ImportParts {
 
   /**
    * Checks every row of each file, and the first rows of a pipe. Returns the first source with
-   * content. @throws KvError
+   * content. @throws KvError that names every missing flag
    */
   async check(paths: readonly string[], progress?: Progress): Promise<ImportSource> {
+    try {
+      return await this.#check(paths, progress);
+    } catch (error) {
+      if (!(error instanceof Undecided)) throw error;
+      throw await allRefusals(error, this.options, (options) => {
+        this.options = options;
+        this.parts = [];
+        this.#checkedRows = 0;
+        return this.#check(paths, progress);
+      });
+    } finally {
+      for (const pipe of this.#pipes.values()) pipe.keepsText = false;
+    }
+  }
+
+  async #check(paths: readonly string[], progress?: Progress): Promise<ImportSource> {
     const given = new Set(paths);
     let leftBehind: string | undefined;
     if (given.size < paths.length) throw badUsage('a file is named twice: name each once');
@@ -68,13 +88,7 @@ export class ImportParts {
       await this.#add(paths[0]!, false);
     const first = this.parts[0]?.source;
     if (first === undefined) throw invalidInput(`all ${paths.length} files are empty`);
-    const column = this.options.ttlColumn ?? this.options.expiryColumn;
-    if (column !== undefined && this.#checkedRows > 0 && first.input.sample.hasColumn !== true)
-      throw badUsage(
-        first.input.profile === undefined
-          ? `the first rows have no field ${quoted(column)}: check its name, or import a file instead of a pipe`
-          : `no row has the field ${quoted(column)}: check its name, or leave out its flag`,
-      );
+    if (this.#checkedRows > 0) requireNamedColumns(first);
     if (leftBehind !== undefined)
       first.input.warn(
         'left',
@@ -102,8 +116,13 @@ export class ImportParts {
   }
 
   async #add(path: string, isOneOfMany: boolean, progress?: Progress): Promise<void> {
-    const input = await this.#open(path);
+    const input =
+      this.#pipes.get(path) ??
+      (await this.#open(path, this.#profiles.get(path), this.options.encoding));
     const { name, profile } = input;
+    input.keepsText = profile === undefined;
+    if (profile === undefined) this.#pipes.set(path, input);
+    else this.#profiles.set(path, profile);
     this.#inputs.add(input);
     if (isOneOfMany && (await input.isBlank())) {
       this.#release(input);
@@ -112,7 +131,9 @@ export class ImportParts {
     const source = await openSource(input, this.options).catch((error: unknown) => {
       if (!isOneOfMany || !(error instanceof KvError) || error.message.startsWith(name))
         throw error;
-      throw new KvError(error.code, `${name}: ${error.message}`, { cause: error });
+      const message = `${name}: ${error.message}`;
+      if (error instanceof Undecided) throw new Undecided(message, error.assumed, error.code);
+      throw new KvError(error.code, message, { cause: error });
     });
     for await (const rows of profile === undefined ? [source.table.firstRows] : source.table.rows) {
       checkRows(source, rows);
@@ -129,7 +150,7 @@ export class ImportParts {
   }
 
   async #reopen(name: string, profile: FileProfile | undefined): Promise<ImportSource> {
-    const input = await this.#open(name, profile);
+    const input = await this.#open(name, profile, this.options.encoding);
     this.#inputs.add(input);
     // The first pass has searched every row for such a column.
     return await openSource(input, { ...this.options, noExpiryColumn: true });
@@ -138,5 +159,18 @@ export class ImportParts {
   #release(input: Input): void {
     input.close();
     this.#inputs.delete(input);
+  }
+}
+
+/** @throws KvError KV_USAGE if a flag names a field that no row has */
+function requireNamedColumns({ input, table }: ImportSource): void {
+  for (const [column, isFound] of input.sample.hasColumn ?? []) {
+    if (isFound) continue;
+    const near = nearest(column, table.layout.columns);
+    const problem =
+      input.profile === undefined
+        ? `the first rows have no field ${quoted(column)}: check its name, or import a file instead of a pipe`
+        : `no row has the field ${quoted(column)}: check its name, or leave out its flag`;
+    throw badUsage(near === undefined ? problem : `${problem}; did you mean ${quoted(near)}?`);
   }
 }

@@ -1,6 +1,6 @@
 import { badUsage } from '../../core/errors.js';
 import { openCsv, type CsvTableOptions } from './csv-table.js';
-import { Doubt, invalidInput, RowError } from './file-errors.js';
+import { Doubt, invalidInput, RowError, Undecided } from './file-errors.js';
 import type { Input } from './input.js';
 import { jsonFormatOf } from './json-layout.js';
 import { openJson } from './json-table.js';
@@ -13,6 +13,7 @@ import type { FileFormat, Table } from './table.js';
 
 /** How to read a file and turn its rows into keys and values. */
 export interface SourceOptions extends CsvTableOptions, MappingOptions {
+  readonly encoding?: string | undefined;
   readonly format?: FileFormat | undefined;
   /** The path of the array that holds the rows, inside a JSON object. */
   readonly rows?: string | undefined;
@@ -71,7 +72,10 @@ export function checkRows(source: ImportSource, rows: readonly Row[]): void {
       source.recordOf(row);
     } catch (error) {
       if (error instanceof Doubt)
-        throw invalidInput(`${source.input.name}, line ${row.line}: ${error.message}`);
+        throw new Undecided(
+          `${source.input.name}, line ${row.line}: ${error.message}`,
+          error.assumed,
+        );
       if (!(error instanceof RowError)) throw error;
     }
   }

@@ -38,8 +38,10 @@ export function isChanges(text: string): boolean {
 export class Input {
   readonly name: string;
   readonly profile: FileProfile | undefined;
-  /** How the first lifetime is read, and whether any row has the column that a flag names for it. */
-  readonly sample: { text?: string | undefined; hasColumn?: boolean };
+  /** How the first lifetime is read, and whether any row has each column that a flag names. */
+  readonly sample: { text?: string | undefined; hasColumn?: Map<string, boolean> };
+  /** While this is set, `chunks` consumes nothing, so that the start of a pipe can be read again. */
+  keepsText = false;
   readonly #stream: Readable;
   readonly #transcoder: Transcoder;
   readonly #text: AsyncGenerator<string>;
@@ -151,7 +153,14 @@ export class Input {
 
   /** Yields the text. No character is split between chunks. */
   async *chunks(): AsyncGenerator<string> {
-    yield* this.#ahead.splice(0);
+    let given = 0;
+    for await (const chunk of this.keepsText ? this.ahead() : []) {
+      yield chunk;
+      given += 1;
+      if (!this.keepsText) break;
+    }
+    if (this.keepsText) return;
+    yield* this.#ahead.splice(0).slice(given);
     yield* this.#text;
   }
 

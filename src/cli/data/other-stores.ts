@@ -1,5 +1,6 @@
 import { fromBase64 } from '../keys/keys.js';
 import { namesIn } from './columns.js';
+import { Undecided } from './file-errors.js';
 import type { Fields } from './rows.js';
 
 /** A store whose JSON export has values in base64, and may leave an empty one out. */
@@ -38,8 +39,13 @@ export function storeOf(sample: readonly Fields[]): OtherStore | undefined {
   return 2 * encoded.length > sample.length ? store : undefined;
 }
 
-/** Names the flags that decode a store's export. */
-export function decodingAdvice({ name, hasEncodedKeys }: OtherStore): string {
-  const flags = `${hasEncodedKeys === true ? '--key-encoding base64 ' : ''}--value-encoding base64`;
-  return `this looks like an export of ${name}, in base64: import it with --key key --value value ${flags} to decode it, or with utf8 to keep the text`;
+/** Builds the refusal that names the flags that decode a store's export. */
+export function undecoded(file: string, { name, hasEncodedKeys }: OtherStore): Undecided {
+  const keyEncoding = hasEncodedKeys === true ? 'base64' : undefined;
+  const flags = `${keyEncoding ? '--key-encoding base64 ' : ''}--value-encoding base64`;
+  return new Undecided(
+    `${file}: this looks like an export of ${name}, in base64: import it with --key key --value value ${flags} to decode it, or with utf8 to keep the text`,
+    { key: 'key', value: 'value', keyEncoding, valueEncoding: 'base64' },
+    'KV_USAGE',
+  );
 }

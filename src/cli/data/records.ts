@@ -5,10 +5,11 @@ import { parseDuration } from '../../stdx/duration.js';
 import { inertJson } from '../../stdx/inert-text.js';
 import { quoted } from '../../stdx/nearest.js';
 import { fromBase64 } from '../keys/keys.js';
-import { startOfDay } from './cell-types.js';
+import { unlessImpossible } from './cell-types.js';
 import { RowError } from './file-errors.js';
 import { JsonFields } from './json-fields.js';
 import type { Fields } from './rows.js';
+import { DAY_MS } from './ttl-text.js';
 
 /** A value to write. */
 export interface RecordValue {
@@ -58,7 +59,7 @@ export const RECORD_FIELDS: ReadonlySet<string> = new Set([
 ]);
 
 const TIME =
-  /^(\d{4}|\+\d{6})(-\d\d-\d\d)[T ](\d\d?):([0-5]\d)(?::([0-5]\d)(?:\.(\d+))?)?(?: ?(?:Z|UTC|([+-])([01]\d|2[0-3])(?::?([0-5]\d))?))$/;
+  /^((?:\d{4}|\+\d{6})-\d\d-\d\d)[T ](\d\d?)(:\d\d(?::[0-5]\d(?:\.\d+)?)?) ?(Z|UTC|[+-]\d\d(?::?\d\d)?)$/;
 /** A record stores its expiry in 48 bits. */
 const EXPIRY_END_MS = 2 ** 48;
 
@@ -163,11 +164,8 @@ function expiryOf(fields: Fields): number | undefined {
   if (!time) return undefined;
   const timeMs = parseTime(time);
   if (timeMs !== undefined) return checkedExpiry(timeMs, time);
-  const advice = /^\d+$/.test(time)
-    ? '; an import reads Unix times with --expiry-column expiresAt'
-    : '';
   throw new RowError(
-    `expiresAt ${quoted(time)} is not a time such as 2030-01-31T12:00:00Z${advice}`,
+    `expiresAt ${quoted(time)} is not a time such as 2030-01-31T12:00:00Z; an import reads other forms with --expiry-column expiresAt`,
   );
 }
 
@@ -179,26 +177,14 @@ export function checkedExpiry(timeMs: number, text: string): number {
 
 /** Parses a time with a zone. `Date.parse` would move an impossible time to a possible one. */
 export function parseTime(time: string): number | undefined {
-  const [
-    ,
-    year,
-    day,
-    hours,
-    minutes,
-    seconds = 0,
-    fraction = '',
-    sign,
-    zoneHours = 0,
-    zoneMinutes = 0,
-  ] = TIME.exec(time) ?? [];
-  const dayMs = startOfDay(`${year?.replace(/^\+00/, '') ?? ''}${day ?? ''}`);
-  const timeMs =
-    1000 * (3600 * Number(hours) + 60 * Number(minutes) + Number(seconds)) +
-    Number(fraction.slice(0, 3).padEnd(3, '0'));
-  // 24:00 is the end of the day.
-  if (dayMs === undefined || timeMs > 86_400_000) return undefined;
-  const zoneMs = (sign === '-' ? -60_000 : 60_000) * (60 * Number(zoneHours) + Number(zoneMinutes));
-  return dayMs + timeMs - zoneMs;
+  const [, day, hour = '', rest = '', zone = ''] = TIME.exec(time) ?? [];
+  if (day === undefined) return undefined;
+  const clock = `${hour.padStart(2, '0')}${rest}`.slice(0, '00:00:00.000'.length);
+  const isDayEnd = /^24[:.0]+$/.test(clock);
+  const iso = `${day}T${isDayEnd ? '00' : clock}${zone.replace('UTC', 'Z')}`;
+  return unlessImpossible(
+    () => Temporal.Instant.from(iso).epochMilliseconds + (isDayEnd ? DAY_MS : 0),
+  );
 }
 
 /** Formats one line of JSON Lines. Also escapes what a terminal or line reader would act on. */

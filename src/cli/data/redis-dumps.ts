@@ -2,7 +2,7 @@ import { parseDuration } from '../../stdx/duration.js';
 import { quoted } from '../../stdx/nearest.js';
 import { namesIn, unlessInvalid } from './columns.js';
 import { expiryReader } from './expiry-text.js';
-import { Doubt } from './file-errors.js';
+import { Doubt, Undecided } from './file-errors.js';
 import { livingFor, type Lifetime } from './lifetimes.js';
 import type { Fields } from './rows.js';
 import { amountIn, durationIn, ttlOfAmount } from './ttl-text.js';
@@ -55,16 +55,23 @@ export function namesDatabases(sample: readonly Fields[]): boolean {
   return sample.some((fields) => !/^(?:db)?[\d.]*$/.test(fields.text('db') ?? ''));
 }
 
-/** Names the flags for a dump that is one object from key to details. Only some have `expireat`. */
-export function entriesDumpAdvice([first]: readonly Fields[]): string | undefined {
+/** Builds the refusal for a dump that is one object from key to details. Only some have `expireat`. */
+export function entriesDumpRefusal(
+  file: string,
+  [first]: readonly Fields[],
+): Undecided | undefined {
   const details = unlessInvalid(
     () => first?.inside('value') ?? first?.inside(first.names[0] ?? ''),
   );
   if (!hasType(details) || details?.names.includes('value') !== true) return undefined;
-  const flag = details.names.includes('expireat')
-    ? 'expiry-column value.expireat'
-    : 'ttl-column value.ttl';
-  return `this looks like a dump of Redis: import it with --entries --key key --value value.value --${flag}`;
+  const [flag, assumed] = details.names.includes('expireat')
+    ? ['--expiry-column value.expireat', { expiryColumn: 'value.expireat' }]
+    : ['--ttl-column value.ttl', { ttlColumn: 'value.ttl' }];
+  return new Undecided(
+    `${file}: this looks like a dump of Redis: import it with --entries --key key --value value.value ${flag}`,
+    { entries: true, key: 'key', value: 'value.value', ...assumed },
+    'KV_USAGE',
+  );
 }
 
 /** Returns the name under which a dump's row has a record's field, if it has it. Lifetimes are read apart. */
@@ -77,6 +84,23 @@ export function dumpedName(row: Fields, name: string): string | undefined {
 
 /** Reads when a dump's row expires. The fields of a record come first. @throws RowError */
 export function dumpedLifetime(fields: Fields): Lifetime {
+  try {
+    return plainLifetime(fields);
+  } catch (error) {
+    if (!(error instanceof Doubt)) throw error;
+    // A flag that decides the doubt needs the flag that names the field.
+    const isTtl = error.assumed.ttlUnit !== undefined;
+    const name = (isTtl ? ['pttl', 'ttl'] : DUMP_LIFETIMES.toReversed()).find((one) =>
+      fields.text(one),
+    );
+    throw new Doubt(
+      `${error.message}, together with ${isTtl ? '--ttl-column' : '--expiry-column'} ${name}`,
+      { ...error.assumed, [isTtl ? 'ttlColumn' : 'expiryColumn']: name },
+    );
+  }
+}
+
+function plainLifetime(fields: Fields): Lifetime {
   const given = (name: string): string | undefined => {
     const text = fields.text(name);
     return !text || amountIn(text) === -1 ? undefined : text;
@@ -104,6 +128,7 @@ export function checkBytes(row: Fields, isEntries: boolean): void {
   if (CHANGED_BYTES.test(key) || CHANGED_BYTES.test(value))
     throw new Doubt(
       `${quoted(key)} seems to have binary data that the dump's tool turned into text: pass --value-encoding utf8 to store the text; to keep the bytes, ${MOVING_IN}`,
+      { valueEncoding: 'utf8' },
     );
 }
 
@@ -123,11 +148,13 @@ export function redisLossCheck(
     if (type !== 'string' && !ignoredFields.includes('type'))
       throw new Doubt(
         `a ${quoted(type)} would become JSON text: pass --ignore-fields type to accept that; to keep hashes, ${MOVING_IN}`,
+        { ignoredFields: ['type'] },
       );
     firstDb ??= db;
     if (db !== undefined && db !== firstDb && !key.includes('{db}'))
       throw new Doubt(
         `equal keys of the databases ${quoted(firstDb ?? '')} and ${quoted(db)} would replace each other: split the file by "db", or pass --ignore-fields db`,
+        { ignoredFields: ['db'] },
       );
   };
 }

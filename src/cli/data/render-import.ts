@@ -43,7 +43,7 @@ export function renderLayout(
   const text = [input.encoding, `${lineEnds} line ends`, ...(input.isGzip ? ['gzip'] : [])];
   const skipped = `line ${headerLine}; ${countOf(headerLine - 1, 'line')} above it skipped`;
   const value = options.value === undefined ? 'the row as JSON' : `column ${options.value}`;
-  const lifetime = options.ttlColumn ?? options.expiryColumn;
+  const lifetime = [options.ttlColumn ?? [], options.expiryColumn ?? []].flat();
   const facts = [
     ['files', files > 1 ? `${files} with content; the first is ${input.name}` : ''],
     ['format', [FORMATS[format], ...dialect, ...text].join(', ')],
@@ -60,11 +60,13 @@ export function renderLayout(
       [
         options.keyEncoding && `keys from ${options.keyEncoding}`,
         options.valueEncoding && `values from ${options.valueEncoding}`,
+        options.valueEncodingColumn &&
+          `values as column ${shortened(options.valueEncodingColumn)} says`,
       ]
         .filter(Boolean)
         .join(', '),
     ],
-    ['expiry', lifetime === undefined ? '' : `column ${shortened(lifetime)}`],
+    ['expiry', lifetime.map((name) => `column ${shortened(name)}`).join(', ')],
     ['sample', input.sample.text ?? ''],
     ['ttl', ttlMs === undefined ? '' : formatDuration(ttlMs)],
     ...notes.slice(0, NOTES_SHOWN).map((note) => ['note', note] as const),

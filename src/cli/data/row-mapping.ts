@@ -10,18 +10,19 @@ import {
   type Path,
 } from './columns.js';
 import { fieldCheck, namespaceMismatch, renamed, without } from './extra-fields.js';
-import { Doubt, RowError } from './file-errors.js';
+import { Doubt, RowError, Undecided } from './file-errors.js';
 import type { Input } from './input.js';
 import { ENTRIES_ADVICE } from './json-table.js';
 import { compileKey, templateColumns } from './key-template.js';
 import {
-  lifetimeFlag,
-  lifetimeReader,
-  unusedLifetimeCheck,
+  endsBefore,
+  lifetimeColumns,
   type Lifetime,
+  type LifetimeColumn,
   type LifetimeOptions,
 } from './lifetimes.js';
-import { decodingAdvice, storeOf, type OtherStore } from './other-stores.js';
+import { optionalColumn } from './optional-column.js';
+import { storeOf, undecoded, type OtherStore } from './other-stores.js';
 import {
   decodeBytes,
   isPrinted,
@@ -37,7 +38,7 @@ import {
   DUMP_LIFETIMES,
   dumpedLifetime,
   dumpedName,
-  entriesDumpAdvice,
+  entriesDumpRefusal,
   isRedisDump,
   namesDatabases,
   redisLossCheck,
@@ -45,25 +46,30 @@ import {
 import type { Fields } from './rows.js';
 import type { Table } from './table.js';
 import { ttlInWords } from './ttl-text.js';
+import {
+  encodingFlag,
+  encodingIn,
+  lifetimeFlag,
+  unusedEncodingCheck,
+  unusedLifetimeCheck,
+  type EncodingOptions,
+} from './unused-fields.js';
 
 /** Where a row has its key and value, and how they are written. */
-export interface MappingOptions extends LifetimeOptions {
+export interface MappingOptions extends LifetimeOptions, EncodingOptions {
   /** A column or a template. Without it, the rows must be records as `kv export` writes them. */
   readonly key?: string | undefined;
   /** The column that holds the value. By default, the value is the whole row. */
   readonly value?: string | undefined;
-  /** A record's own encodings override these. */
-  readonly keyEncoding?: string | undefined;
-  readonly valueEncoding?: string | undefined;
-  /** The fields that the import treats as absent. */
-  readonly ignoredFields?: readonly string[] | undefined;
   /** The target, if the user has not named it. Records from another namespace are then in doubt. */
   readonly impliedNamespace?: string | undefined;
 }
 
 interface ValueOptions extends MappingOptions {
-  /** The column that a flag names as the TTL or expiry. It is not read as a record's field. */
-  readonly lifetimeColumn: string | undefined;
+  readonly lifetimes: readonly LifetimeColumn[];
+  /** The columns that flags name for a lifetime or an encoding. They are not read as a record's fields. */
+  readonly hidden: readonly string[];
+  readonly encodingOf: (row: Fields) => string | undefined;
 }
 
 /** @throws RowError */
@@ -78,18 +84,17 @@ export function rowMapping(
   const { layout, sample } = table;
   const { key, value, valueEncoding, ignoredFields = [] } = options;
   const isWholeRow = key !== undefined && value === undefined;
-  if (isWholeRow && valueEncoding !== undefined)
+  if (isWholeRow && (valueEncoding ?? options.valueEncodingColumn) !== undefined)
     throw badUsage('--value-encoding needs --value: name the column to decode');
   if (isWholeRow && ignoredFields.length > 0)
     throw badUsage('--ignore-fields needs --value, because --key alone stores the whole row');
-  const lifetime = lifetimeReader(input, table, options);
   const isDump = isRedisDump(sample);
-  const valueOptions = { ...options, lifetimeColumn: lifetime?.path[0] };
+  const valueOptions = withColumns(input, table, options);
   const map =
     isDump && key === undefined
       ? dumpMapping(table, valueOptions)
       : valueMapping(input, table, valueOptions);
-  const isEntries = value === 'value.value' && entriesDumpAdvice(sample) !== undefined;
+  const isEntries = value === 'value.value' && entriesDumpRefusal(input.name, sample) !== undefined;
   const checkLoss =
     !isWholeRow && ((isDump && !namesDatabases(sample)) || isEntries)
       ? redisLossCheck(options, isEntries)
@@ -100,10 +105,32 @@ export function rowMapping(
     checkLoss?.(fields);
     const record = map(fields);
     if (mayBeRedis && !isWholeRow && valueEncoding === undefined) checkBytes(row, isEntries);
-    const own = lifetime?.read(fields, line);
-    const timed = withLifetime(record, own);
-    input.sample.text ??= sampleOf(timed, own && lifetime?.cell(fields), fields);
+    let earliest: Lifetime;
+    let column: LifetimeColumn | undefined;
+    for (const one of valueOptions.lifetimes) {
+      const lifetime = one.read(fields, line);
+      if (endsBefore(lifetime, earliest)) [earliest, column] = [lifetime, one];
+    }
+    const timed = withLifetime(record, earliest);
+    input.sample.text ??= sampleOf(timed, column?.cell(fields), fields);
     return timed;
+  };
+}
+
+/** Finds the columns that say when a value expires and how it is encoded. @throws KvError KV_USAGE */
+function withColumns(input: Input, table: Table, options: MappingOptions): ValueOptions {
+  const { valueEncoding, valueEncodingColumn: name } = options;
+  const lifetimes = lifetimeColumns(input, table, options);
+  const encodings =
+    name === undefined
+      ? undefined
+      : optionalColumn(input, table, { flag: '--value-encoding-column', name });
+  const hidden = [...lifetimes, encodings].flatMap((one) => one?.path[0] ?? []);
+  return {
+    ...options,
+    lifetimes,
+    hidden: hidden.filter((one) => one !== 'value'),
+    encodingOf: (row) => (encodings && encodingIn(encodings.cell(row))) ?? valueEncoding,
   };
 }
 
@@ -134,11 +161,12 @@ function withLifetime(record: KeyRecord, lifetime: Lifetime): KeyRecord {
 function dumpMapping({ sample }: Table, options: ValueOptions): Mapping {
   const known = [...RECORD_FIELDS, ...(namesDatabases(sample) ? DUMP_LIFETIMES : DUMP_DETAILS)];
   const recordOf = recordReader(known, options);
-  const hidden = options.lifetimeColumn === undefined ? [] : [options.lifetimeColumn];
-  return (whole) => {
-    const row = without(whole, hidden);
-    const record = recordOf(renamed(row, (name) => dumpedName(row, name)));
-    const lifetime = dumpedLifetime(row);
+  return (row) => {
+    const isHidden = (name: string): boolean => options.hidden.includes(name);
+    const record = recordOf(
+      renamed(row, (name) => (isHidden(name) ? name : dumpedName(row, name))),
+    );
+    const lifetime = dumpedLifetime(without(row, options.hidden));
     return lifetime === 'never' ? { ...record, isLasting: true } : withLifetime(record, lifetime);
   };
 }
@@ -153,7 +181,7 @@ function valueMapping(input: Input, table: Table, options: ValueOptions): Mappin
   const isEncoded =
     (valueEncoding === undefined && (key === undefined || options.value !== undefined)) ||
     (store.hasEncodedKeys === true && keyEncoding === undefined);
-  if (isEncoded) throw badUsage(`${input.name}: ${decodingAdvice(store)}`);
+  if (isEncoded) throw undecoded(input.name, store);
   const columns = key === undefined ? { key: 'key', value: store.value } : { key };
   if (valueEncoding === undefined) return columnMapping(input, table, { ...options, ...columns });
   const map = columnMapping(input, table, { ...options, ...columns, store });
@@ -161,6 +189,7 @@ function valueMapping(input: Input, table: Table, options: ValueOptions): Mappin
     if ((fields.text(store.lost) ?? '0') === '0') return map(fields);
     throw new Doubt(
       `the ${store.name} ${store.lost} cannot be kept: pass --ignore-fields ${store.lost} to store the key without`,
+      { ignoredFields: [store.lost] },
     );
   };
 }
@@ -196,8 +225,10 @@ function columnMapping(
   const path = value === undefined ? undefined : pathOf('--value', value);
   // DynamoDB and MongoDB mark their binary values.
   if (valueEncoding === undefined && /\.(?:B|\$binary\.base64)$/.test(value ?? ''))
-    throw badUsage(
+    throw new Undecided(
       'the values look binary: pass --value-encoding base64 to decode them, or utf8 to keep the text',
+      { valueEncoding: 'base64' },
+      'KV_USAGE',
     );
   const mayBeRecords = path?.length === 1 && path[0] === 'value' && columns.includes('key');
   const isExport = columns.includes('valueEncoding');
@@ -206,10 +237,11 @@ function columnMapping(
     [...RECORD_FIELDS, ...used.flatMap((one) => one.slice(0, 1))],
     options,
   );
+  const { lifetimes, encodingOf } = options;
+  const named = [...used, path ?? [], ...lifetimes.flatMap(({ paths }) => paths)];
   const checkUnused =
-    options.lifetimeColumn === undefined && options.noExpiryColumn !== true
-      ? unusedLifetimeCheck([...used, path ?? []])
-      : undefined;
+    options.noExpiryColumn === true ? undefined : unusedLifetimeCheck(named, lifetimes.length > 0);
+  const checkEncoding = path && unusedEncodingCheck({ key: used, value: path }, options);
   return (fields) => {
     if (mayBeRecords && (isExport || fields.text('valueEncoding') !== undefined)) {
       const record = recordOf(fields);
@@ -218,48 +250,41 @@ function columnMapping(
       throw new RowError('the key is encoded, so a template cannot use it: pass --key key');
     }
     checkUnused?.(fields);
+    checkEncoding?.(fields);
     const bytes = keyOf(fields);
     const text = path === undefined ? fields.json() : valueAt(fields, path, store && '');
-    return { key: bytes, values: [{ value: decodeBytes('value', text, valueEncoding) }] };
+    return { key: bytes, values: [{ value: decodeBytes('value', text, encodingOf(fields)) }] };
   };
 }
 
 /** @throws KvError KV_USAGE unless the columns are those of a record */
 function recordMapping(input: Input, { layout, sample }: Table, options: ValueOptions): Mapping {
   const { separator } = layout;
-  const columns = layout.columns.filter(
-    (name) => name === 'value' || name !== options.lifetimeColumn,
-  );
+  const columns = layout.columns.filter((name) => !options.hidden.includes(name));
   const known = separator === undefined ? RECORD_FIELDS : STORED_FIELDS;
   const advice = `name the key column with --key; the columns are ${listColumns(columns)}`;
   const hasValue = columns.includes('value') || columns.includes('siblings');
   const isRecords = columns.includes('key') && (hasValue || columns.every((one) => known.has(one)));
-  const dumpAdvice = entriesDumpAdvice(sample);
+  const dumpRefusal = entriesDumpRefusal(input.name, sample);
   // Only --entries names a value column without a key column.
-  if (dumpAdvice !== undefined && options.value !== undefined)
-    throw badUsage(`${input.name}: ${dumpAdvice}`);
+  if (dumpRefusal !== undefined && options.value !== undefined) throw dumpRefusal;
   if (columns.length > 0 && !isRecords) {
-    if (dumpAdvice !== undefined) throw badUsage(`${input.name}: ${dumpAdvice}`);
+    if (dumpRefusal !== undefined) throw dumpRefusal;
     // Objects that share no field, such as the databases of a Redis dump, are no rows of a table.
     const shareNone = sample.reduce((sum, { names }) => sum + names.length, 0) === columns.length;
     const mayBeEntries = sample.length === 1 || shareNone || layout.rowsPath !== undefined;
-    throw badUsage(mayBeEntries ? `${advice}; ${ENTRIES_ADVICE}` : advice);
+    if (mayBeEntries) throw badUsage(`${advice}; ${ENTRIES_ADVICE}`);
+    throw new Undecided(advice, { key: columns[0] }, 'KV_USAGE');
   }
   return recordReader(known, options);
 }
 
 function recordReader(known: Iterable<string>, options: ValueOptions): Mapping {
-  const {
-    keyEncoding,
-    valueEncoding,
-    lifetimeColumn,
-    impliedNamespace,
-    ignoredFields = [],
-  } = options;
-  const check = fieldCheck([...known, ...ignoredFields], (fields, name) =>
-    lifetimeFlag(fields, [name]),
+  const { keyEncoding, encodingOf, hidden, impliedNamespace, ignoredFields = [] } = options;
+  const check = fieldCheck(
+    [...known, ...ignoredFields],
+    (fields, name) => lifetimeFlag(fields, [name]) ?? encodingFlag(fields, [name]),
   );
-  const hidden = lifetimeColumn === undefined || lifetimeColumn === 'value' ? [] : [lifetimeColumn];
   let source = impliedNamespace;
   return (row) => {
     const fields = without(row, hidden);
@@ -271,12 +296,13 @@ function recordReader(known: Iterable<string>, options: ValueOptions): Mapping {
         impliedNamespace === undefined
           ? 'the rows are from several namespaces: split the file, or pass --ignore-fields namespace'
           : `${mismatch}, or name another target with -n`,
+        { ignoredFields: ['namespace'] },
       );
     const key = recordKey(fields, keyEncoding);
     if (isDeletion(fields)) return { key, values: [] };
     return {
       key,
-      values: recordValues(fields, check, valueEncoding),
+      values: recordValues(fields, check, encodingOf(row)),
       isLasting: isPrinted(fields),
     };
   };

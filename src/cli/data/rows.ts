@@ -1,5 +1,5 @@
 import { formatSize } from '../../stdx/size.js';
-import { invalidInput } from './file-errors.js';
+import { invalidInput, type Doubt } from './file-errors.js';
 import type { Input } from './input.js';
 
 /** Holds the largest value in base64, and bounds what an unclosed quote can swallow. */
@@ -23,8 +23,8 @@ export interface Row {
   readonly hasStrayQuote?: boolean;
   /** Why the row cannot be used, if its reader already knows. */
   readonly problem?: string | undefined;
-  /** The message of a `Doubt`, if its reader already has one. */
-  readonly doubt?: string | undefined;
+  /** How else the row can be read, if its reader already knows. */
+  readonly doubt?: Doubt | undefined;
 }
 
 /** The parsed content of a row. */

@@ -2,7 +2,7 @@ import { TextDecoder } from 'node:util';
 import { badUsage, type KvError } from '../../core/errors.js';
 import { markedEncoding } from '../../stdx/decode-text.js';
 import { quoted } from '../../stdx/nearest.js';
-import { invalidInput } from './file-errors.js';
+import { invalidInput, Undecided } from './file-errors.js';
 import { bytesAsText } from './raw-bytes.js';
 
 const NOTHING = Buffer.alloc(0);
@@ -103,8 +103,9 @@ export class Transcoder {
       .decode(bytes)
       .split(/[\0\uFFFD]/, 1);
     const line = this.#line + valid.split('\n').length - 1;
-    return invalidInput(
+    return new Undecided(
       `${this.#name} ${problem} at or after line ${line}: save it as UTF-8, or import it with --encoding, such as windows-1252, utf-16le, or binary to keep all bytes`,
+      { encoding: bytes.includes(0) ? 'utf-16le' : 'windows-1252' },
     );
   }
 }

@@ -33,19 +33,24 @@ export function unitSpelt(word: string): TtlUnit | undefined {
 }
 
 /**
- * Reads a number. `mark` decides if it has two readings. `advice` says how to avoid those.
+ * Reads a number. `mark` decides if it has two readings. `flagAdvice` says how to give one.
  * @throws RowError
  */
 export function amountIn(
   text: string,
   mark?: DecimalMark,
-  advice = 'remove a mark that groups thousands, or write a fraction with a point',
+  flagAdvice?: string,
 ): number | undefined {
   const marked = mark && NUMBER.read(text, mark);
   if (marked !== undefined || PLAIN_NUMBER.test(text)) return Number(marked ?? text);
   const [first, second = first] = NUMBER.styles.flatMap((one) => NUMBER.read(text, one) ?? []);
   if (first === second) return first === undefined ? undefined : Number(first);
-  throw new Doubt(`${quoted(text)} is ambiguous: ${advice}`);
+  const advice =
+    flagAdvice ?? 'remove a mark that groups thousands, or write a fraction with a point';
+  throw new Doubt(
+    `${quoted(text)} is ambiguous: ${advice}`,
+    flagAdvice ? { decimal: 'point' } : {},
+  );
 }
 
 /** Says a TTL in the largest unit that divides it, such as `30 days` or `86.4 seconds`. */
@@ -61,6 +66,7 @@ export function ttlOfAmount(amount: number, unit: TtlUnit, isUnitGiven = false):
   if (isUnitGiven || amount * Math.min(1, unitMs / 1000) < UNIX_TIME_MIN_S) return amount * unitMs;
   throw new Doubt(
     `the TTL "${amount}" is over 31 years: use --expiry-column for a Unix time, or give --ttl-unit`,
+    { ttlUnit: 's' },
   );
 }
 

@@ -197,7 +197,7 @@ describe('import', () => {
 
   it.each([
     ['late,"open', 'not closed'],
-    ['late,a\\nb', '--escape'],
+    ['late,a\\\\nb', '--escape'],
   ])('writes nothing if a late row of a file is %s', async (row, cause) => {
     const path = await file('late.csv', `k,v\n${`early,${'x'.repeat(300)}\n`.repeat(500)}${row}\n`);
     await expect(load(path)).rejects.toThrow(cause);

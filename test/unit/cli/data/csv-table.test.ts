@@ -84,7 +84,7 @@ describe('quotes and escapes', () => {
     ]);
   });
 
-  it.each(['a \\"b\\"', 'C:\\\\tmp', 'a\\nb', 'a\\tb \\N', 'a\\'])(
+  it.each(['a \\"b\\"', 'C:\\\\tmp', 'a\\\\nb', 'a\\'])(
     'asks whether %s has escapes, however late',
     async (cell) => {
       const content = `sku,v\n${MANY}1,${cell}\n`;
@@ -92,6 +92,29 @@ describe('quotes and escapes', () => {
       expect((await read(content, { escape: 'none', ...V })).at(-1)).toBe(`1 ${cell}`);
     },
   );
+
+  it.each(['CORP\\tom', 'C:\\temp\\new\\', '\\\\nas\\reports', '"D:\\"', '"a\\nb"'])(
+    'takes %s in CSV as it stands',
+    async (cell) => {
+      const wanted = [`1 ${cell.replaceAll('"', '')}`];
+      expect(await readAndWarn(`sku,v\n1,${cell}\n`, V)).toEqual(wanted);
+      expect(await readAndWarn(`v;sku\n${cell};1\n`, V)).toEqual(wanted);
+    },
+  );
+
+  it.each(['sku\tv\n1\ta\\nb\n', 'sku,v,w\n1,a\\tb,\\N\n', 'sku,v\n1,a\\,b\n'])(
+    'asks about %j, which a database may have escaped',
+    async (content) => {
+      expect(await read(content, V)).toEqual([has('--escape backslash')]);
+    },
+  );
+
+  it('learns from another row that backslashes are no escapes', async () => {
+    expect(await read('sku\tv\n1\tCORP\\tom\n2\tCORP\\ada\n', V)).toEqual([
+      '1 CORP\\tom',
+      '2 CORP\\ada',
+    ]);
+  });
 
   it('undoes both layers of cqlsh', async () => {
     const content = String.raw`sku,v

@@ -126,7 +126,7 @@ describe('records', () => {
     ['"value":"","expires_at":""', '--expiry-column expires_at'],
     [
       '"siblings":[{"value":"","value_encoding":"hex"},{"value":""}]',
-      'rename it to "valueEncoding"',
+      '--value-encoding-column value_encoding',
     ],
     ['"value":"x","change":"delete"', 'cannot store a value'],
     [`"value":"x","siblings":[${siblings(2)}]`, 'a value and several siblings'],
