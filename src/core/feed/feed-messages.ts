@@ -100,7 +100,7 @@ export interface NotesReply {
   readonly untilMs: number;
   /** The number of the newest entry, at a moment after the request arrived. */
   readonly head: number;
-  /** Notes for the keys of open Paxos proposals, which may be acknowledged but are not stored yet. */
+  /** Notes for the writes of open proposals and intents. They may be acknowledged, or never apply. */
   readonly open: Uint8Array;
   /** Notes that followed `after` are gone. `until` is the oldest position. */
   readonly isLost: boolean;

@@ -30,7 +30,7 @@ import {
   type NoteFilter,
   type NoteSourcesParts,
 } from './note-sources.js';
-import { RecentKeys } from './recent-keys.js';
+import { hasChangedSince, RecentKeys } from './recent-keys.js';
 
 type StreamStart = FeedCursor | 'now' | 'history' | 'snapshot';
 
@@ -52,6 +52,8 @@ export interface PageTask extends Pick<FeedReader, 'reserve'> {
 /** A key's read, and the note that asks for it. */
 interface NotedKey extends WantedKey {
   readonly note: Note;
+  /** The note is of an open write, so the key may not have changed. */
+  readonly isOpen: boolean;
   readonly source: NoteSource;
 }
 
@@ -283,17 +285,26 @@ export class FeedStream {
     }
   }
 
-  /** Adds the keys that need a read, and returns the name of each note's key. */
+  /**
+   * Adds the keys that need a read, and returns the name of each note's key. One read serves all
+   * notes of a key, so the wave keeps the note that is surest to show a change.
+   */
   #addToWave(
     wave: Map<string, NotedKey>,
-    { notes, source, isInherited }: QueuedEntry,
+    { notes, source, isInherited, end }: QueuedEntry,
   ): readonly string[] {
     const reporter = isInherited ? undefined : source.member.nodeId;
+    const isOpen = end === undefined;
     return notes.map((note) => {
       const { key, token } = note;
       const name = byteText(key);
-      if (wave.size < this.#waveKeys && !wave.has(name) && !this.#recent.covers(name, note))
-        wave.set(name, { key, token, reporter, note, source });
+      const other = wave.get(name);
+      const hasPlace =
+        other === undefined
+          ? wave.size < this.#waveKeys
+          : other.isOpen && (!isOpen || note.ms < other.note.ms);
+      if (hasPlace && !this.#recent.covers(name, note))
+        wave.set(name, { key, token, reporter, note, source, isOpen });
       return name;
     });
   }
@@ -308,10 +319,11 @@ export class FeedStream {
     const read = new Map<string, NoteSource>();
     const retryAtMs = this.#parts.clock.monotonicMs() + FEED_LIMITS.retryMs;
     let at = 0;
-    for (const [name, { note, source }] of wave) {
+    for (const [name, { note, source, isOpen }] of wave) {
       const state = states[at++];
       if (state === undefined) break;
       if (state instanceof KvError) source.fail(state, retryAtMs);
+      else if (isOpen && !hasChangedSince(state, note)) read.set(name, source);
       else if (this.#hasRoom(state)) {
         if (this.#recent.add(name, state, note)) this.#add(state);
         read.set(name, source);

@@ -13,6 +13,7 @@ import { FieldWriter } from '../../core/fields.js';
 import type { RepairReply, RepairRequest } from '../../core/repair/repair-messages.js';
 import { matchesKey } from '../../core/scan/scan-filter.js';
 import { pendingWrites } from '../../core/serial/ledger.js';
+import { versionOfRecord } from '../../core/version/record-codec.js';
 import { within } from '../../env/within.js';
 import { Deferred } from '../../stdx/deferred.js';
 import { onAbort } from '../../stdx/on-abort.js';
@@ -174,14 +175,15 @@ export class NoteReplica implements NoteRules {
     return { entries, until, untilMs, head, isLost: false };
   }
 
+  /** Lists the writes that may yet apply, each with the earliest time that its version can have. */
   async #listOpen(namespace: number, body: NotesRequestBody): Promise<Uint8Array> {
     const notes: Note[] = [];
     for (const { address, open, ledger } of await this.#parts.serial.unsettled()) {
       if (address.namespace !== namespace) continue;
       const note = (key: Uint8Array, ms: number): number =>
         notes.push({ token: address.token, key, ms, checksum: 0, isDeletion: true });
-      if (open !== undefined)
-        for (const { key } of open.proposal.records) note(key, open.proposal.version.ms);
+      for (const { key, value } of open?.proposal.records ?? [])
+        note(key, versionOfRecord(value).ms);
       for (const one of [ledger, open?.proposal.ledger])
         for (const { key, version } of pendingWrites(one)) note(key, version.ms);
     }

@@ -11,7 +11,7 @@ export interface QueuedEntry {
   notes: readonly Note[];
   /** The member got these notes from one that left, and may not have their records. */
   readonly isInherited: boolean;
-  /** The position after it. Undefined for the keys of open proposals. */
+  /** The position after it. Undefined for open writes, which may never apply. */
   readonly end: NotePosition | undefined;
 }
 

@@ -63,6 +63,14 @@ export class RecentKeys {
   }
 }
 
+/**
+ * Whether a read that an open write has caused shows a change. The read has ended that write. If it
+ * applied, the key has its version or a later one.
+ */
+export function hasChangedSince({ change }: KeyState, open: Note): boolean {
+  return change.version !== undefined && change.version.ms >= open.ms;
+}
+
 function looksAlike(last: DeliveredKey, { deleted, version, expiresAtMs }: KeyChange): boolean {
   const before = last.version;
   return (

@@ -9,6 +9,7 @@ import type { Findings } from '../run/findings.js';
 import type { SimProcess } from '../sim-process.js';
 import type { ClockWatch } from '../workload/clock-watch.js';
 import { lifeAfter, type CursorLife } from './gap-causes.js';
+import type { StoredKeys } from './stored-keys.js';
 
 export interface ConsumerParts {
   readonly client: KvClient;
@@ -16,6 +17,7 @@ export interface ConsumerParts {
   readonly random: Random;
   readonly findings: Findings;
   readonly clocks: ClockWatch;
+  readonly storedKeys: StoredKeys;
   readonly options: Pick<ChangesOptions, 'namespace' | 'worker'>;
   /** The scheduler's time, which no fault changes. */
   readonly nowMs: () => number;
@@ -25,7 +27,7 @@ export interface ConsumerParts {
 
 const RETRY_MS = 1_000;
 
-/** Builds a copy from a change feed, and checks that no key goes back within a stream. */
+/** Builds a copy from a change feed, and checks that no key goes back within a stream or is invented. */
 export class FeedConsumer {
   /** The live keys. */
   readonly copy = new Map<string, Change>();
@@ -104,8 +106,14 @@ export class FeedConsumer {
   #apply(change: Change, stream: StreamOrder): void {
     const key = change.keyText();
     const problem = stream.add(key, change);
+    const { findings, storedKeys } = this.#parts;
     if (problem !== undefined)
-      this.#parts.findings.add('feed-went-back', `${this.name} got ${key} ${problem}`, { key });
+      findings.add('feed-went-back', `${this.name} got ${key} ${problem}`, { key });
+    // A change without a version claims that a tombstone has been purged.
+    if (change.version === undefined && !storedKeys.has(key))
+      findings.add('feed-differs', `${this.name} got a deletion of ${key}, which never existed`, {
+        key,
+      });
     if (change.deleted) this.copy.delete(key);
     else this.copy.set(key, change);
     this.delivered += 1;

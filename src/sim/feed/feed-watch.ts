@@ -8,15 +8,18 @@ import { crc32c } from '../../stdx/crc32c.js';
 import { newestViewOf } from '../newest-view.js';
 import type { Findings } from '../run/findings.js';
 import type { World } from '../run/world.js';
+import { NAMESPACE as SERIAL } from '../serial/serial-calls.js';
 import { FeedConsumer } from './feed-consumer.js';
 import { GapCauses } from './gap-causes.js';
 import { isLateExpiry, type Expiring } from './late-expiry.js';
+import type { StoredKeys } from './stored-keys.js';
 
 interface FeedWatchParts {
   readonly world: World;
   readonly findings: Findings;
   readonly random: Random;
   readonly namespace: string;
+  readonly storedKeys: StoredKeys;
 }
 
 /** What the consumers of a run received. */
@@ -36,7 +39,8 @@ const POLL_MS = 5_000;
 /**
  * Checks that a copy built from the change feed ends equal to a scan at `all`, and that each gap
  * has a cause. One consumer follows throughout, and one is away until the end. Two workers share a
- * third copy, start late, and come and go.
+ * third copy, start late, and come and go. In serial mode a further consumer polls, because only
+ * the start of a visit meets the writes that are open.
  */
 export class FeedWatch {
   readonly causes: GapCauses;
@@ -82,6 +86,10 @@ export class FeedWatch {
     // Only a new visit shows that a consumer has caught up, which rules out age as a gap's cause.
     this.#running.push(live.run({ awayMs: 0, visitMs: change.changesMs < LONG_MS ? 5_000 : 1e9 }));
     for (const one of workers) this.#running.push(one.run({ awayMs: 40_000, visitMs: 10_000 }));
+    if (name !== SERIAL) return;
+    const poller = this.#consumer(5);
+    this.#copies.push([poller]);
+    this.#running.push(poller.run({ awayMs: 500, visitMs: 0 }));
   }
 
   counts(): FeedCounts {
@@ -158,11 +166,12 @@ export class FeedWatch {
     number: number,
     worker?: { readonly index: number; readonly count: number },
   ): FeedConsumer {
-    const { world, findings, random, namespace } = this.#parts;
+    const { world, findings, random, namespace, storedKeys } = this.#parts;
     return new FeedConsumer({
       ...world.cluster.client(`f${number}`),
       random,
       findings,
+      storedKeys,
       clocks: world.clocks,
       options: { namespace, worker },
       nowMs: () => world.cluster.scheduler.nowMs(),

@@ -9,6 +9,7 @@ import type { ScheduledFault } from '../faults/fault.js';
 import { FaultInjector } from '../faults/injector.js';
 import { dcOf } from '../faults/machine-list.js';
 import { FeedWatch } from '../feed/feed-watch.js';
+import { StoredKeys } from '../feed/stored-keys.js';
 import { Scheduler } from '../scheduler.js';
 import { SerialWorkload } from '../serial/serial-workload.js';
 import { RedisWorkload } from '../redis/redis-workload.js';
@@ -119,6 +120,7 @@ class Simulation {
   readonly #modeClients: ModeClient[] = [];
   /** The processes of clients and routers. */
   readonly #processes = new Map<string, SimProcess>();
+  readonly #storedKeys = new StoredKeys();
   #mode: ModeWorkload | undefined;
   #routers: RouterOperator | undefined;
   #feed: FeedWatch | undefined;
@@ -288,6 +290,7 @@ class Simulation {
       findings: this.#findings,
       random: chanceOf(this.#options.seed, 'feed'),
       namespace: namespaceOf(this.#options),
+      storedKeys: this.#storedKeys,
     });
     await this.#feed.start();
   }
@@ -430,7 +433,8 @@ class Simulation {
         const starts = heal ? 0 : this.#world.supervisor.starts();
         const release = starts === 0 ? env.facts.release : `0.0.0-start${starts}`;
         const nodeEnv = { ...env, transport, facts: { ...env.facts, release } };
-        const watched = this.#watermarks.watch(run, this.#hints.watch(run, nodeEnv));
+        const noted = this.#options.feed === true ? this.#storedKeys.watch(nodeEnv) : nodeEnv;
+        const watched = this.#watermarks.watch(run, this.#hints.watch(run, noted));
         return this.#keyWatch?.watch(run, watched) ?? watched;
       },
       up: (run) => {

@@ -1,5 +1,6 @@
 import { describe, it } from 'vitest';
 import { NoteReplica } from '../../../src/node/feed/note-replica.js';
+import { NoteSource } from '../../../src/node/feed/note-source.js';
 import { RecentKeys } from '../../../src/node/feed/recent-keys.js';
 import { parseScenario } from '../../../src/sim/faults/scenario-file.js';
 import { NoteLog } from '../../../src/store/feed/note-log.js';
@@ -81,6 +82,20 @@ describe('the simulator catches a change feed', () => {
       };
     });
     await expectCaught({ plant, rule: 'feed-false-gap', ...RUN, ...run });
+  });
+
+  it('that takes the open writes of transactions for changes', async () => {
+    const plant = inMethod(
+      NoteSource.prototype,
+      'add',
+      (right) =>
+        function (this: NoteSource, reply, isKnown) {
+          const open = { ...reply.until, atMs: 0, notes: reply.open };
+          const entries = [...reply.entries, open];
+          right.call(this, { ...reply, entries, open: new Uint8Array(0) }, isKnown);
+        },
+    );
+    await expectCaught({ plant, rule: 'feed-differs', ...RUN, mode: 'bank', clients: 4 });
   });
 
   it('that delivers a state which it read earlier', async () => {

@@ -2,6 +2,7 @@ import { expect, it, vi } from 'vitest';
 import { loseStore } from '../../../src/sim/faults/data-loss.js';
 import { parseScenario } from '../../../src/sim/faults/scenario-file.js';
 import { FeedWatch } from '../../../src/sim/feed/feed-watch.js';
+import { StoredKeys } from '../../../src/sim/feed/stored-keys.js';
 import { Findings } from '../../../src/sim/run/findings.js';
 import { HealDrill } from '../../../src/sim/run/heal-drill.js';
 import { RingOperator } from '../../../src/sim/run/ring-operator.js';
@@ -95,7 +96,8 @@ it('healing may keep a dead machine that the ring cannot spare', async () => {
 it('a consumer resumes from its cursor after every node that it knew has left', async () => {
   const cluster = await ChangingCluster.of(3, 1, withLittleUpkeep);
   const { world, findings, random } = operatorOf(cluster);
-  const feed = new FeedWatch({ world, findings, random, namespace: 'default' });
+  const storedKeys = new StoredKeys();
+  const feed = new FeedWatch({ world, findings, random, storedKeys, namespace: 'default' });
   await feed.start();
   for (const name of ['n4', 'n5', 'n6']) await cluster.join(name);
   await cluster.change('n4', { action: 'commit' });
