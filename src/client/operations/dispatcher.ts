@@ -208,8 +208,7 @@ export class Dispatcher {
   #sendUncached(call: OperationCall, done: (result: ClientResult | KvError) => void): void {
     const observed = (result: ClientResult | KvError): void => {
       // Order this client's next write after every version it has read or written.
-      const version = result instanceof KvError ? undefined : highestVersionIn(result);
-      if (version !== undefined) this.#versions.observe(version);
+      this.#observe(result);
       done(result);
     };
     const { request } = call;
@@ -218,6 +217,16 @@ export class Dispatcher {
     else if (request.kind === 'put' || request.kind === 'delete')
       this.#hotWrites.send(call, observed);
     else runOperation(this.context, call, observed);
+  }
+
+  #observe(result: ClientResult | KvError): void {
+    const version =
+      result instanceof KvError ? result.condition?.version : highestVersionIn(result);
+    if (version !== undefined) this.#versions.observe(version);
+    if (result instanceof KvError || result.kind !== 'read' || result.snapshot === undefined)
+      return;
+    for (const entry of result.snapshot.entries)
+      if (entry.version !== undefined) this.#versions.observe(entry.version);
   }
 
   #contextOf(retryLoop: RetryLoop, routerWindow: SendWindow | undefined): OperationContext {

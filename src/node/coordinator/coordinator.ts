@@ -34,7 +34,7 @@ import { AdmittedReplica } from '../admission/admitted-replica.js';
 import type { ByteBudget } from '../admission/byte-budget.js';
 import { holderOf, OperationAdmission } from '../admission/operation-admission.js';
 import { RateLimiter } from '../admission/rate-limiter.js';
-import { notJoined } from '../joined-view.js';
+import { joinedView, notJoined } from '../joined-view.js';
 import { CoordinatorMetrics } from '../routing/coordinator-metrics.js';
 import { Hedging } from '../routing/hedging.js';
 import type { CorruptCopy, OperationContext } from '../routing/operation-context.js';
@@ -376,6 +376,7 @@ export class Coordinator {
     const { request } = running;
     switch (namespace.mode) {
       case 'serial':
+        this.#followCaller(request);
         if (this.#parts.serial !== undefined)
           this.#parts.serial().execute(namespace, running, done);
         else done(new KvError('KV_WRONG_MODE', 'this node cannot serve serial namespaces'));
@@ -395,6 +396,20 @@ export class Coordinator {
         else this.#read(running, done);
         return;
     }
+  }
+
+  /**
+   * Orders a serial write after everything that its caller has seen, which the caller's version is
+   * above. A backup's cut relies on that: see `node/backup/CUT.md`. The clock follows only up to half
+   * the skew limit, because slower nodes merge it, and issue no versions beyond the limit.
+   */
+  #followCaller(request: ClientRequest): void {
+    const { hlc, metadata } = this.#parts;
+    const stamp = isWrite(request) ? request.version : undefined;
+    if (stamp === undefined || !hlc.isCompared()) return;
+    const { clockSkewMaxMs } = joinedView(metadata).metadata.settings;
+    const maxMs = Math.floor(hlc.versionMs() + clockSkewMaxMs / 2);
+    hlc.observe(stamp.ms < maxMs ? stamp : { ms: maxMs, logical: 0 });
   }
 
   #write(running: RunningOperation, request: WriteClientRequest, done: Done): void {

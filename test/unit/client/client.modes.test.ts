@@ -68,6 +68,21 @@ it.each(['returns', 'throws'])(
   },
 );
 
+it('orders its next write after the versions in a snapshot', async () => {
+  const absent = { found: false, value: undefined, version: undefined, expiresAtMs: undefined };
+  const respond = responseAsStore(new Map());
+  const nodes: ScriptedNodes = new ScriptedNodes((sent) => {
+    if (sent.request.kind !== 'snapshot') return respond(sent);
+    const entries = [{ ...absent, version: deletion }, absent];
+    return { ...respond(sent), snapshot: { nowMs: 0, defaultTtlMs: undefined, entries } };
+  });
+  const deletion = { ms: nodes.process.wallMs() + 400, logical: 0, writerHi: 1, writerLo: 1 };
+  await nodes.end(nodes.client.transaction((t) => Promise.all([t.get('a'), t.get('b')])));
+  expect(await nodes.end(nodes.client.put('c', 'v'))).toMatchObject({
+    version: { ms: deletion.ms },
+  });
+});
+
 it.each([
   ['put', 'merged'],
   ['delete', null],
