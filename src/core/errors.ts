@@ -119,8 +119,8 @@ export const ERRORS = {
   ),
   KV_ID_REUSED: row(
     [2, 'ALREADY_EXISTS', false],
-    'The id was already used for a request with different content.',
-    'Repeat the first request exactly, or choose a new id; nothing was written.',
+    'The id belongs to an earlier request with different content, so this one wrote nothing.',
+    'The earlier request has applied, unless the message says that it was refused. Use a new id only if this request is meant to apply as well.',
   ),
   KV_CONTEXT_INVALID: row(
     [2, 'INVALID_ARGUMENT', false],

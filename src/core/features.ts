@@ -13,6 +13,7 @@ export const FEATURES = {
   reverseScans: { format: 12, title: 'reverse scans' },
   history: { format: 12, title: 'the history of backups' },
   namespaceIds: { format: 13, title: 'ids that hold in a whole namespace' },
+  commitTtls: { format: 13, title: "TTLs that count from a transaction's commit" },
 } as const;
 
 /** The format to which `kv cluster upgrade --finish` raises a cluster. */

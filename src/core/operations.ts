@@ -44,7 +44,7 @@ export interface SnapshotRequest extends DirectFields {
 /** A conditional write, addition or transaction. `key` is its first key, which routes it. */
 export interface TransactRequest extends ClientWrite, Transaction {
   readonly kind: 'transact';
-  /** An id chosen by the user, which identifies the request within its first key's partition for 24 hours. */
+  /** An id chosen by the user, which identifies the request in its namespace for 24 hours. */
   readonly id: string | undefined;
   /** An earlier attempt had an unknown outcome, so even a refusal is stored under the id. */
   readonly isRetry?: boolean | undefined;
@@ -221,8 +221,8 @@ export function isWrite(request: ClientRequest): request is WriteRequest {
   return request.kind !== 'get' && request.kind !== 'exists' && request.kind !== 'snapshot';
 }
 
-/** The most conditions, writes or keys of a snapshot until the upgrade to metadata format 12 is finished. */
-const EARLY_KEYS_MAX = 128;
+/** The keys for which the default timeout is enough, and the time for each further one. */
+const KEYS_IN_TIMEOUT = 128;
 const MS_PER_KEY = 4;
 
 /** Whether a request has keys in several partitions. */
@@ -240,15 +240,6 @@ export function isWide(request: ClientRequest): boolean {
   );
 }
 
-/** Whether a request needs the feature `transactions`. */
-export function needsTransactions(request: ClientRequest): boolean {
-  if (request.kind === 'snapshot') return request.keys.length > EARLY_KEYS_MAX || isWide(request);
-  if (request.kind !== 'transact') return false;
-  const { conditions, writes, idKey } = request;
-  const count = Math.max(conditions.length, writes.length);
-  return idKey !== undefined || count > EARLY_KEYS_MAX || isWide(request);
-}
-
 /** Returns what a default timeout grows by, because each partition of a request takes its own steps. */
 export function transactionMs(request: ClientRequest): number {
   if (request.kind !== 'transact' && request.kind !== 'snapshot') return 0;
@@ -256,7 +247,7 @@ export function transactionMs(request: ClientRequest): number {
     request.kind === 'snapshot'
       ? request.keys.length
       : request.conditions.length + request.writes.length;
-  return count > EARLY_KEYS_MAX && isWide(request) ? MS_PER_KEY * (count - EARLY_KEYS_MAX) : 0;
+  return count > KEYS_IN_TIMEOUT && isWide(request) ? MS_PER_KEY * (count - KEYS_IN_TIMEOUT) : 0;
 }
 
 /** Counts the bytes of a request's keys, values and context. */

@@ -7,6 +7,7 @@ const FINAL: ReadonlySet<string> = new Set([
   'KV_CONDITION_FAILED',
   'KV_NOT_A_COUNTER',
   'KV_COUNTER_OVERFLOW',
+  'KV_ID_REUSED',
 ]);
 
 /**

@@ -42,6 +42,8 @@ export interface FinalWrite {
   readonly key: Uint8Array;
   readonly value: Uint8Array | undefined;
   readonly expiresAtMs: number | undefined;
+  /** The expiry is a time to live from the start of the attempt, so the outcome's delay is added. */
+  readonly hasTtl: boolean;
   readonly originMs: number | undefined;
 }
 
@@ -66,12 +68,18 @@ export interface Outcome {
   /** The version of all the transaction's records. */
   readonly version: Version;
   readonly isApplied: boolean;
+  /** The time from the start of the attempt to its commit. */
+  readonly delayMs: number;
   /** The call's receipt, unless the decider is the anchor. */
   readonly receipt: Receipt | undefined;
   readonly intents: readonly IntentName[];
 }
 
 const FORMAT = 1;
+/** The flag before a write's expiry. */
+const EXPIRY = { none: 0, fixed: 1, ttl: 2 } as const;
+/** The flags of an outcome. */
+const OUTCOME = { isApplied: 1, hasDelay: 2 } as const;
 const EMPTY: Ledger = { intents: [], outcomes: [] };
 const decoded = new WeakMap<Uint8Array, Ledger>();
 
@@ -154,31 +162,37 @@ export function readHolder(fields: FieldReader): Holder {
 
 function writeIntent(fields: FieldWriter, intent: Intent): FieldWriter {
   const bytes = (one: Uint8Array): FieldWriter => fields.bytes(one);
-  const time = (ms: number): FieldWriter => fields.u48(ms);
   writeHolder(fields, intent).version(intent.version).optional(intent.id, bytes);
-  fields
-    .list(intent.reads, bytes)
-    .list(intent.writes, ({ key, value, expiresAtMs, originMs }) =>
-      fields.bytes(key).optional(value, bytes).optional(expiresAtMs, time).optional(originMs, time),
-    );
+  fields.list(intent.reads, bytes).list(intent.writes, (one) => writeFinalWrite(fields, one));
   return writeReport(fields, intent.report);
 }
 
 function readIntent(fields: FieldReader): Intent {
   const bytes = (): Uint8Array => fields.bytes();
-  const time = (): number => fields.u48();
   return Object.assign(readHolder(fields), {
     version: fields.version(),
     id: fields.optional(bytes),
     reads: fields.list(bytes),
-    writes: fields.list(() => ({
-      key: bytes(),
-      value: fields.optional(bytes),
-      expiresAtMs: fields.optional(time),
-      originMs: fields.optional(time),
-    })),
+    writes: fields.list(() => readFinalWrite(fields)),
     report: readReport(fields),
   });
+}
+
+function writeFinalWrite(fields: FieldWriter, write: FinalWrite): FieldWriter {
+  const { key, value, expiresAtMs, hasTtl, originMs } = write;
+  fields.bytes(key).optional(value, (one) => fields.bytes(one));
+  if (expiresAtMs === undefined) fields.u8(EXPIRY.none);
+  else fields.u8(hasTtl ? EXPIRY.ttl : EXPIRY.fixed).u48(expiresAtMs);
+  return fields.optional(originMs, (ms) => fields.u48(ms));
+}
+
+function readFinalWrite(fields: FieldReader): FinalWrite {
+  const key = fields.bytes();
+  const value = fields.optional(() => fields.bytes());
+  const expiry = fields.u8();
+  const expiresAtMs = expiry === EXPIRY.none ? undefined : fields.u48();
+  const originMs = fields.optional(() => fields.u48());
+  return { key, value, expiresAtMs, hasTtl: expiry === EXPIRY.ttl, originMs };
 }
 
 export function writeReport(fields: FieldWriter, report: Report): FieldWriter {
@@ -205,16 +219,23 @@ export function readIntentNames(fields: FieldReader): readonly IntentName[] {
 }
 
 export function writeOutcome(fields: FieldWriter, outcome: Outcome): FieldWriter {
-  fields.version(outcome.attempt).version(outcome.version).u8(Number(outcome.isApplied));
+  const { attempt, version, isApplied, delayMs } = outcome;
+  const flags = (isApplied ? OUTCOME.isApplied : 0) + (delayMs > 0 ? OUTCOME.hasDelay : 0);
+  fields.version(attempt).version(version).u8(flags);
+  if (delayMs > 0) fields.u48(delayMs);
   fields.optional(outcome.receipt, (one) => writeReceipt(fields.bytes(one.id), one));
   return writeIntentNames(fields, outcome.intents);
 }
 
 export function readOutcome(fields: FieldReader): Outcome {
+  const attempt = fields.version();
+  const version = fields.version();
+  const flags = fields.u8();
   return {
-    attempt: fields.version(),
-    version: fields.version(),
-    isApplied: fields.u8() !== 0,
+    attempt,
+    version,
+    isApplied: (flags & OUTCOME.isApplied) !== 0,
+    delayMs: (flags & OUTCOME.hasDelay) === 0 ? 0 : fields.u48(),
     receipt: fields.optional(() => readReceipt(fields, fields.bytes())),
     intents: readIntentNames(fields),
   };

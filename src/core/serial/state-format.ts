@@ -59,11 +59,15 @@ const CHECKSUM = 4;
 const LENGTH = 4;
 const NO_ID = new Uint8Array(0);
 
-/** Identifies a partition in a store. */
-export interface PartitionAddress {
+/** Identifies a partition. */
+export interface Place {
   readonly namespace: number;
-  readonly token: number;
   readonly partition: Uint8Array;
+}
+
+/** Identifies a partition in a store. */
+export interface PartitionAddress extends Place {
+  readonly token: number;
 }
 
 /** The newest committed decision of a partition. Its values are in the records. */

@@ -26,9 +26,11 @@ export interface Part extends Transaction {
   readonly keysOnly: boolean;
   /** Set in the anchor, which keeps the call's receipt. */
   readonly call: Call | undefined;
+  /** Set outside the anchor, if the user's id has a claim. */
+  readonly claimedId?: Uint8Array | undefined;
   /** The age of the reservations that the part replaces. */
   readonly turn: Version | undefined;
-  /** All times to live count from here. Undefined if the coordinator's clock is unconfirmed. */
+  /** The start of the attempt. Undefined if the coordinator's clock is unconfirmed. */
   readonly fromMs: number | undefined;
   /** A time that the decider's clock had passed in an earlier attempt, or 0. */
   readonly passedMs: number;
@@ -36,6 +38,8 @@ export interface Part extends Transaction {
 
 /** One step of a transaction in one partition. Each is safe to run twice. See TRANSACTIONS.md. */
 export type Step =
+  /** Makes `anchor` the partition that keeps the receipt of a user's id, unless the id has one. */
+  | { readonly kind: 'claim'; readonly id: Uint8Array; readonly anchor: Uint8Array }
   /** Stores an intent or a reservation. `mayWound` is false if the attempt holds nothing else. */
   | ({ readonly kind: 'intend'; readonly part: Part; readonly mayWound: boolean } & Holder)
   /** Ends the attempt in its decider, unless it has been aborted. */
@@ -71,6 +75,7 @@ export type Step =
 export type StepOf<K extends Step['kind']> = Extract<Step, { readonly kind: K }>;
 
 export type StepResult =
+  | { readonly kind: 'claimed'; readonly anchor: Uint8Array }
   | {
       readonly kind: 'held';
       readonly version: Version;
@@ -113,6 +118,7 @@ export function joinReports(reports: readonly Report[]): Report {
 
 /** Returns an upper bound on the encoded size of a step. */
 export function stepBytes(step: Step): number {
+  if (step.kind === 'claim') return FIXED_BYTES + step.anchor.length;
   if (step.kind === 'resolve') return FIXED_BYTES + outcomeBytes(step.outcome);
   if (step.kind !== 'intend' && step.kind !== 'decide') return FIXED_BYTES;
   const { part } = step;
@@ -125,6 +131,7 @@ export function stepBytes(step: Step): number {
 /** Returns an upper bound on the encoded size of a result. */
 export function stepResultBytes(result: StepResult): number {
   let bytes = FIXED_BYTES;
+  if ('anchor' in result) bytes += result.anchor.length;
   if ('report' in result) bytes += reportBytes(result.report);
   if ('receipt' in result) bytes += result.receipt.result.length;
   if ('ledger' in result) bytes += result.ledger?.length ?? 0;

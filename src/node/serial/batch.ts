@@ -33,6 +33,8 @@ export interface Submission {
   readonly trace: TraceRecorder | undefined;
   /** Offers to take the command back. If it returns true, `done` is never called. */
   readonly reroute?: ((mayApply: boolean) => boolean) | undefined;
+  /** Called before each proposal that may hold the command's effect. */
+  readonly onSent?: (() => void) | undefined;
   /** Called exactly once, by the deadline. */
   readonly done: (result: CompletedCommand | KvError) => void;
 }

@@ -6,7 +6,7 @@ import type { PartitionSnapshot } from '../../core/snapshot.js';
 import type { Transaction } from '../../core/transaction.js';
 import type { StoredRecord } from '../../core/version/record.js';
 import type { Version } from '../../core/version/version.js';
-import { encodeId } from './receipts.js';
+import { claimIdOf, encodeId } from './receipts.js';
 import type { Snapshot } from './snapshot.js';
 
 /** A transaction and the identity that makes its retries safe. */
@@ -14,6 +14,10 @@ export interface Write extends Transaction, Call {
   readonly kind: 'write';
   /** The age of the reservations that it ends. */
   readonly turn: Version | undefined;
+  /** The user's id has a claim, so it holds in the whole namespace. */
+  readonly isClaimed?: boolean;
+  /** The write as its caller gave it, if this one is in the order of its keys. */
+  readonly given?: Write;
 }
 
 /** The work that can be queued for a partition. */
@@ -87,9 +91,10 @@ export function keysUsedBy(command: Command): readonly Uint8Array[] {
 /** Returns the ids whose receipts a step needs. Any id also makes a full disk refuse its prepare. */
 export function idsOf(step: Step): readonly Uint8Array[] {
   if (step.kind === 'abort') return [encodeId(step.attempt)];
+  if (step.kind === 'claim') return [claimIdOf(step.id), step.id];
   if (!('part' in step)) return NONE;
-  const { call } = step.part;
-  return call === undefined ? [encodeId(step.attempt)] : [encodeId(step.attempt), call.id];
+  const id = step.part.call?.id ?? step.part.claimedId;
+  return id === undefined ? [encodeId(step.attempt)] : [encodeId(step.attempt), id];
 }
 
 /** Returns the time from which the receipts that a command needs are counted. */
@@ -105,7 +110,9 @@ export function useOf(command: Command): StepUse | undefined {
   const transaction = transactionIn(command);
   if (transaction !== undefined)
     return transaction.writes.some(({ kind }) => kind !== 'delete') ? 'write' : 'delete';
-  return command.kind === 'step' && command.step.kind !== 'ledger' ? 'finish' : undefined;
+  if (command.kind !== 'step' || command.step.kind === 'ledger') return undefined;
+  // The write that follows a claim may be a delete, which a full disk must admit.
+  return command.step.kind === 'claim' ? 'delete' : 'finish';
 }
 
 /**

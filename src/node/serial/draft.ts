@@ -1,4 +1,5 @@
 import { KvError } from '../../core/errors.js';
+import { isAvailable } from '../../core/features.js';
 import { LIMITS } from '../../core/limits.js';
 import { isPurgeable, type CutOffs } from '../../core/repair/cut-offs.js';
 import {
@@ -19,6 +20,7 @@ import type {
 } from '../../core/serial/serial-messages.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
 import type { Call } from '../../core/serial/steps.js';
+import type { ClusterSettings } from '../../core/settings.js';
 import type { KeyState, PartitionSnapshot } from '../../core/snapshot.js';
 import {
   conditionsRefusal,
@@ -48,13 +50,22 @@ import {
   type Write,
 } from './commands.js';
 import { LedgerDraft } from './ledger-draft.js';
-import { encodeResult, isUserId, refusalCodeOf, resultOf, withCall } from './receipts.js';
+import {
+  encodeResult,
+  fenceOf,
+  fenceReceipt,
+  isUserId,
+  refusalCodeOf,
+  withCall,
+} from './receipts.js';
+import { repeatOf, sumsAsGiven } from './repeats.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
 import { snapshotOf, type Snapshot } from './snapshot.js';
 
 /** The replies of a quorum whose newest proposal is decided. */
 export interface DraftBasis {
   readonly address: PartitionAddress;
+  readonly settings: ClusterSettings;
   readonly defaultTtlMs: number | undefined;
   /** What some replica may have purged. */
   readonly purged: CutOffs;
@@ -138,6 +149,10 @@ export class Draft {
     return this.#needsDecision || this.#ledger?.isChanged === true;
   }
 
+  get partition(): Uint8Array {
+    return this.#basis.address.partition;
+  }
+
   get ledger(): LedgerDraft {
     return (this.#ledger ??= new LedgerDraft(undefined));
   }
@@ -150,6 +165,11 @@ export class Draft {
   /** Whether the draft has compared an expiry with the clock. */
   get usesClock(): boolean {
     return this.#passedMs !== undefined;
+  }
+
+  /** Whether every node knows a feature. */
+  has(feature: Parameters<typeof isAvailable>[1]): boolean {
+    return isAvailable(this.#basis.settings, feature);
   }
 
   /** The records to propose. */
@@ -232,29 +252,35 @@ export class Draft {
     return { kind: 'refused', error: tooOld(ms, nowMs) };
   }
 
-  receiptOf(id: Uint8Array): Receipt | undefined {
+  /** Returns the receipt of an id. A fence counts only for a `caller` that it rules out. */
+  receiptOf(id: Uint8Array, caller?: Call): Receipt | undefined {
     const known = this.#receipts.get(byteText(id));
     if (known === undefined || !isUserId(id)) return known;
-    return this.#basis.expiry.earliestMs() < known.untilMs ? known : undefined;
+    if (known.untilMs <= this.#basis.expiry.earliestMs()) return undefined;
+    const fence = fenceOf(known);
+    if (fence === undefined) return known;
+    return caller?.isBody === true && !isAbove(caller.call, fence) ? known : undefined;
   }
 
   /**
-   * Returns the receipt that a call needs, if any. A user's id gets one, unless its function will run
-   * again or wrote nothing. A generated id needs one if the write applied, or if another attempt may
-   * still run and must get the same refusal.
+   * Returns the receipt that a call needs, if any. A user's id always gets one. It is only a fence if
+   * the id's function wrote nothing, or will run again. A generated id needs one if the write applied,
+   * or if another attempt may still run and must get the same refusal.
    */
   receiptFor(
-    { id, hash, call, isRetry, isBody }: Call,
+    caller: Call,
     { version, result, hasWrites }: CallEnd,
     fromMs?: number,
   ): Receipt | undefined {
+    const { id, hash, call, isRetry, isBody } = caller;
     if (!isUserId(id)) {
       const isNeeded = hasWrites && (isRetry || refusalCodeOf(result) === undefined);
       const untilMs = call.ms + SERIAL_LIMITS.retryMs;
       return isNeeded ? { id, version, hash, untilMs, result } : undefined;
     }
-    if (isBody && (!hasWrites || refusalCodeOf(result) === 'KV_CONDITION_FAILED')) return undefined;
-    const untilMs = (fromMs ?? this.#basis.expiry.latestMs()) + SERIAL_LIMITS.userIdMs;
+    if (isBody && (!hasWrites || refusalCodeOf(result) === 'KV_CONDITION_FAILED'))
+      return this.has('namespaceIds') ? fenceReceipt(caller, version) : undefined;
+    const untilMs = (fromMs ?? this.latestMs()) + SERIAL_LIMITS.userIdMs;
     return { id, version, hash, untilMs, result: withCall(result, call) };
   }
 
@@ -286,15 +312,21 @@ export class Draft {
   ): (FinalWrite & { readonly sum: bigint | undefined }) | KvError {
     const { key, originMs } = write;
     if (write.kind === 'delete' || this.#hasPassed(write))
-      return { key, value: undefined, expiresAtMs: undefined, originMs, sum: undefined };
+      return {
+        key,
+        value: undefined,
+        expiresAtMs: undefined,
+        hasTtl: false,
+        originMs,
+        sum: undefined,
+      };
     const expiresAtMs = this.#expiryOf(write, fromMs);
     const sum = write.kind === 'add' ? sumOf(write, this.liveOf(key)?.value) : undefined;
     if (sum instanceof KvError) return sum;
-    // A slow transaction may outlast a time to live, and the rest of this batch checks no expiry.
-    if (fromMs !== undefined && expiresAtMs !== undefined && expiresAtMs <= this.nowMs())
-      return { key, value: undefined, expiresAtMs: undefined, originMs, sum };
+    const hasTtl =
+      fromMs !== undefined && this.#ttlOf(write) !== undefined && this.has('commitTtls');
     const value = write.kind === 'put' ? write.value : utf8Encode(`${sum}`);
-    return { key, value, expiresAtMs, originMs, sum };
+    return { key, value, expiresAtMs, hasTtl, originMs, sum };
   }
 
   apply(writes: readonly FinalWrite[], version: Version): void {
@@ -387,6 +419,11 @@ export class Draft {
     return Math.max(this.#passedMs, this.#atLeastMs);
   }
 
+  /** The time from which lifetimes count. */
+  latestMs(): number {
+    return (this.#fromMs ??= this.#basis.expiry.latestMs());
+  }
+
   #stateOf(key: Uint8Array, keysOnly: boolean): KeyState {
     const live = this.liveOf(key);
     return {
@@ -414,7 +451,7 @@ export class Draft {
 
   #runWrite(write: Write, issued: Version): Effect {
     const { id, writes } = write;
-    const known = this.receiptOf(id);
+    const known = this.receiptOf(id, write);
     if (known !== undefined) return repeatOf(write, known);
     const intent = this.#ledger?.blockerOf({ reads: keysReadIn(write), writes, id });
     if (intent !== undefined) return { kind: 'blocked', by: intent };
@@ -438,7 +475,8 @@ export class Draft {
     const receipt = this.receiptFor(write, { version, result, hasWrites: writes.length > 0 });
     if (receipt !== undefined) this.store(receipt);
     if (isRefused) return { kind: 'refused', error: finals };
-    return { kind: 'written', version, sums, untilMs: receipt?.untilMs ?? 0, isRepeat: false };
+    const untilMs = receipt === undefined || fenceOf(receipt) !== undefined ? 0 : receipt.untilMs;
+    return { kind: 'written', version, sums: sumsAsGiven(write, sums), untilMs, isRepeat: false };
   }
 
   #finalsOf(writes: readonly TransactionWrite[], sums: bigint[]): readonly FinalWrite[] | KvError {
@@ -471,8 +509,7 @@ export class Draft {
     if (write.kind === 'put' && write.expiresAtMs !== undefined)
       return write.expiresAtMs === 'never' ? undefined : write.expiresAtMs;
     const ttlMs = this.#ttlOf(write);
-    if (ttlMs !== undefined)
-      return expiryOf(ttlMs, fromMs ?? (this.#fromMs ??= this.#basis.expiry.latestMs()));
+    if (ttlMs !== undefined) return expiryOf(ttlMs, fromMs ?? this.latestMs());
     return write.kind === 'add' ? this.liveOf(write.key)?.expiresAtMs : undefined;
   }
 
@@ -491,24 +528,6 @@ export class Draft {
 
 function unconfirmed(what: string): Effect {
   return { kind: 'refused', error: unconfirmedClock(what) };
-}
-
-/** Returns the effect of a call whose id has a receipt. */
-export function repeatOf({ hash, call }: Call, receipt: Receipt): Effect {
-  if (hash.hi !== receipt.hash.hi || hash.lo !== receipt.hash.lo) {
-    const message =
-      'the id was already used for a different request: repeat that request exactly, or choose a new id';
-    return { kind: 'refused', error: new KvError('KV_ID_REUSED', message) };
-  }
-  const { result, isRepeat } = resultOf(receipt, call);
-  if (result instanceof KvError) return { kind: 'refused', error: result };
-  return {
-    kind: 'written',
-    version: receipt.version,
-    sums: result,
-    untilMs: receipt.untilMs,
-    isRepeat,
-  };
 }
 
 function tooOld(firstAttemptMs: number, nowMs: number): KvError {

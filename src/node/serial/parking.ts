@@ -1,13 +1,15 @@
+import { expected, KvError } from '../../core/errors.js';
 import {
   compareAttempts,
   decodeLedger,
   isSameIntent,
   type Intent,
 } from '../../core/serial/ledger.js';
+import type { Place } from '../../core/serial/state-format.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { keysUsedBy, stepOf, type Command } from './commands.js';
 import { isTurnOf } from './ledger-draft.js';
-import type { Place, Resolver } from './resolver.js';
+import type { Resolver } from './resolver.js';
 
 /** A command in a proposer's queue. */
 interface Parkable {
@@ -15,16 +17,19 @@ interface Parkable {
   readonly sinceMs: number;
 }
 
+/** Receives a command that waits no longer, with an error if its blocker cannot be ended. */
+type OnFree<T> = (waiting: T, error: KvError | undefined) => void;
+
 /** The commands of one partition that wait for an intent. They keep their places in the queue. */
 export class Parking<T extends Parkable> {
   readonly #place: Place;
   readonly #resolver: Resolver;
-  readonly #onFree: (waiting: T) => void;
+  readonly #onFree: OnFree<T>;
   readonly #blockers = new Map<T, Intent>();
   /** The intents that the resolver is asking about. */
   readonly #watched = new Set<Intent>();
 
-  constructor(place: Place, resolver: Resolver, onFree: (waiting: T) => void) {
+  constructor(place: Place, resolver: Resolver, onFree: OnFree<T>) {
     this.#place = place;
     this.#resolver = resolver;
     this.#onFree = onFree;
@@ -44,9 +49,11 @@ export class Parking<T extends Parkable> {
     this.#watched.add(intent);
     void this.#resolver
       .outlast(this.#place, intent, () => this.#waitersOf(intent))
-      .then(() => {
+      .catch(expected)
+      .then((end) => {
+        const error = end instanceof KvError ? end : undefined;
         this.#watched.delete(intent);
-        this.#free((blocker) => isSameIntent(blocker, intent));
+        this.#free((blocker) => isSameIntent(blocker, intent), error);
       });
   }
 
@@ -96,11 +103,11 @@ export class Parking<T extends Parkable> {
     return found;
   }
 
-  #free(isGone: (blocker: Intent) => boolean): void {
+  #free(isGone: (blocker: Intent) => boolean, error?: KvError): void {
     for (const [waiting, blocker] of this.#blockers) {
       if (!isGone(blocker)) continue;
       this.#blockers.delete(waiting);
-      this.#onFree(waiting);
+      this.#onFree(waiting, error);
     }
   }
 }

@@ -333,6 +333,7 @@ export class Proposer {
           !mayApply && submission.command.kind === 'write' && effects[at]!.kind !== 'blocked',
       );
       for (const waiting of fresh) waiting.mayApply = true;
+      for (const { submission } of live) submission.onSent?.();
       const { after } = basis.quorumState;
       const proposal = {
         version: ballot,
@@ -383,7 +384,8 @@ export class Proposer {
     waiting.blocker = intent;
     this.#parts.contended.add(this.#address);
     if (this.#yield(waiting)) return;
-    this.#parking ??= new Parking(this.#address, this.#resolver, (freed) => {
+    this.#parking ??= new Parking(this.#address, this.#resolver, (freed, error) => {
+      if (error !== undefined) this.#fail(freed, error);
       freed.needsQuorum = false;
       freed.inspections = 0;
       this.#wake?.();

@@ -3,15 +3,17 @@ import { FieldReader, FieldWriter } from '../../core/fields.js';
 import { ballotAt, isSame } from '../../core/serial/paxos-rules.js';
 import type { Receipt } from '../../core/serial/serial-messages.js';
 import type { Head } from '../../core/serial/state-format.js';
+import type { Call } from '../../core/serial/steps.js';
 import type { ClusterSettings } from '../../core/settings.js';
 import type { Condition, Transaction, TransactionWrite } from '../../core/transaction.js';
 import type { HlcService } from '../../core/version/hlc.js';
 import type { Version } from '../../core/version/version.js';
 import { readU48be, utf8Decode, utf8Encode } from '../../stdx/bytes.js';
 import { hash64, type Hash64 } from '../../stdx/hash64.js';
+import { SERIAL_LIMITS } from './serial-limits.js';
 
-const ID = { generated: 0, user: 1 } as const;
-const RESULT = { applied: 0, refused: 1, damaged: 2 } as const;
+const ID = { generated: 0, user: 1, claim: 2 } as const;
+const RESULT = { applied: 0, refused: 1, damaged: 2, fence: 3, claim: 4 } as const;
 /** Hashes are stored, so these tags and the hash key must never change. */
 const PART = {
   absent: 0,
@@ -39,9 +41,44 @@ export function encodeId(id: string | Version): Uint8Array {
   ).copy();
 }
 
-/** Only a user's id can be used again after it expires. */
+/** Whether this is a user's id, or its claim. Only their receipts are ever replaced. */
 export function isUserId(id: Uint8Array): boolean {
-  return id[0] === ID.user;
+  return id[0] === ID.user || id[0] === ID.claim;
+}
+
+/** Returns the id under which the claim of a user's id is stored. */
+export function claimIdOf(id: Uint8Array): Uint8Array {
+  return id.with(0, ID.claim);
+}
+
+/** Builds the receipt which says that `anchor` keeps the receipt of a user's id. */
+export function claimReceipt(
+  id: Uint8Array,
+  anchor: Uint8Array,
+  { version, untilMs }: Pick<Receipt, 'version' | 'untilMs'>,
+): Receipt {
+  const result = new FieldWriter().u8(RESULT.claim).raw(anchor).copy();
+  return { id: claimIdOf(id), version, hash: HASH_KEY, untilMs, result };
+}
+
+/** Returns the anchor that a claim names. */
+export function anchorIn({ result }: Receipt): Uint8Array {
+  return result.subarray(1);
+}
+
+/**
+ * Builds the receipt of a function's commit that wrote nothing. It leaves the id free for later
+ * calls, but no copy of this call or of an earlier one may apply.
+ */
+export function fenceReceipt({ id, call }: Call, version: Version): Receipt {
+  const result = new FieldWriter().u8(RESULT.fence).version(call).copy();
+  // Afterwards those copies are too old to run.
+  return { id, version, hash: BODY_HASH, untilMs: call.ms + SERIAL_LIMITS.retryMs, result };
+}
+
+/** Returns the last call that a receipt rules out, if it is a fence. */
+export function fenceOf({ result }: Receipt): Version | undefined {
+  return result[0] === RESULT.fence ? new FieldReader(result.subarray(1)).version() : undefined;
 }
 
 /** Returns the time of a generated id's first attempt. */
@@ -115,6 +152,11 @@ export function encodeResult(result: readonly bigint[] | KvError): Uint8Array {
 /** Names the call that got a result. Only a user's id needs it, because several calls can share that. */
 export function withCall(result: Uint8Array, call: Version): Uint8Array {
   return new FieldWriter().raw(result).version(call).copy();
+}
+
+/** Whether a receipt is that of a request which has applied. */
+export function hasApplied({ result }: Receipt): boolean {
+  return result[0] === RESULT.applied;
 }
 
 /** Returns the error code in an encoded result, if that is a refusal. */

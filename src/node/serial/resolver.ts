@@ -8,6 +8,7 @@ import {
   type Outcome,
 } from '../../core/serial/ledger.js';
 import { isSame } from '../../core/serial/paxos-rules.js';
+import type { Place } from '../../core/serial/state-format.js';
 import type { Step, StepOf, StepResult } from '../../core/serial/steps.js';
 import type { Version } from '../../core/version/version.js';
 import { pause } from '../../env/pause.js';
@@ -15,19 +16,17 @@ import { assert } from '../../stdx/assert.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { equalBytes } from '../../stdx/bytes.js';
 import type { TraceRecorder } from '../routing/trace-recorder.js';
+import { lostDeciderOf } from './quorum-checks.js';
 import type { ProposerParts } from './round.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
-
-export interface Place {
-  readonly namespace: number;
-  readonly partition: Uint8Array;
-}
 
 export interface StepTask extends Place {
   /** Monotonic time. Without one, the step has the time of a request. */
   readonly deadlineMs?: number | undefined;
   readonly trace?: TraceRecorder | undefined;
   readonly isForwarded?: boolean | undefined;
+  /** Called before the step is proposed or passed on. A step that fails before that has no effect. */
+  readonly onSent?: (() => void) | undefined;
 }
 
 /** Runs a step in its partition, on this node or another. @throws KvError */
@@ -52,7 +51,10 @@ export class Resolver {
     this.#step = step;
   }
 
-  /** Resolves to true when an intent is gone, or to false when nobody waits for that. */
+  /**
+   * Resolves to true when an intent is gone, or to false when nobody waits for that.
+   * @throws KvError if the intent is overdue, and its decider has no quorum
+   */
   async outlast(place: Place, intent: Intent, waiters: Waiters): Promise<boolean> {
     const { context, stopping } = this.#parts;
     const startMs = context.clock.monotonicMs();
@@ -62,15 +64,19 @@ export class Resolver {
       const waiting = waiters();
       if (waiting === 'none' || stopping.aborted) return false;
       const aborts = waiting === 'older' || this.#isOverdue(intent, startMs);
-      // After a failure it asks again, until the waiters' own deadlines.
-      if ((await this.#end(place, intent, aborts).catch(expected)) === true) return true;
+      const isGone = await this.#end(place, intent, aborts).catch(expected);
+      if (isGone === true) return true;
+      if (isGone === false || !this.#isOverdue(intent, startMs)) continue;
+      // After any other failure it asks again, until the waiters' own deadlines.
+      const lost = lostDeciderOf(context, place, intent);
+      if (lost !== undefined) throw lost;
     }
   }
 
   /** Ends the intents that a partition has now. @throws KvError */
   async endIntents(place: Place): Promise<void> {
     const { clock } = this.#parts.context;
-    const { intents } = await this.#ledgerOf(place);
+    const { intents } = await this.ledgerOf(place);
     await eachAtOnce(intents, SERIAL_LIMITS.settlesAtOnce, async (intent) => {
       const untilMs = clock.monotonicMs() + LIMITS.requestMs;
       const waiters = () => (clock.monotonicMs() < untilMs ? 'younger' : 'none');
@@ -81,7 +87,7 @@ export class Resolver {
 
   /** Resolves the intents of the outcomes from before `ms`, and removes those. Returns whether all went. */
   async endOutcomes(place: Place, ms: number): Promise<boolean> {
-    const due = (await this.#ledgerOf(place)).outcomes.filter(({ version }) => version.ms <= ms);
+    const due = (await this.ledgerOf(place)).outcomes.filter(({ version }) => version.ms <= ms);
     await eachAtOnce(due, SERIAL_LIMITS.settlesAtOnce, async (outcome) => {
       const { attempt, version: above } = outcome;
       const short = withoutNames(outcome);
@@ -92,7 +98,7 @@ export class Resolver {
       await this.release(place, resolutions, attempt);
     });
     if (due.length === 0) return true;
-    return (await this.#ledgerOf(place)).outcomes.every(({ version }) => version.ms > ms);
+    return (await this.ledgerOf(place)).outcomes.every(({ version }) => version.ms > ms);
   }
 
   /**
@@ -106,8 +112,7 @@ export class Resolver {
   ): Promise<void> {
     const { namespace } = decider;
     let failures = 0;
-    const atOnce = Math.min(resolutions.length, SERIAL_LIMITS.stepsAtOnce);
-    await eachAtOnce(resolutions, atOnce, async ({ partition, step }) => {
+    await eachPartition(resolutions, async ({ partition, step }) => {
       const result = await this.#step({ namespace, partition }, step).catch(expected);
       if (result instanceof KvError) failures += 1;
     });
@@ -126,8 +131,7 @@ export class Resolver {
   /** Returns whether the intent is gone. @throws KvError */
   async #end(place: Place, intent: Intent, aborts: boolean): Promise<boolean> {
     const { attempt, version, decider } = intent;
-    if (!(await this.#ledgerOf(place)).intents.some((one) => isSameIntent(one, intent)))
-      return true;
+    if (!(await this.ledgerOf(place)).intents.some((one) => isSameIntent(one, intent))) return true;
     let found: Outcome | undefined;
     let above = version;
     if (decider !== undefined) {
@@ -136,7 +140,7 @@ export class Resolver {
         const end = await this.#step(there, { kind: 'abort', attempt });
         if (end.kind === 'ended') [found, above] = [end.outcome, end.receipt.version];
       } else {
-        found = (await this.#ledgerOf(there)).outcomes.find((one) => isSame(one.attempt, attempt));
+        found = (await this.ledgerOf(there)).outcomes.find((one) => isSame(one.attempt, attempt));
         above = found?.version ?? above;
       }
     }
@@ -156,11 +160,20 @@ export class Resolver {
     return router.livenessOf(coordinator).state !== 'up' || router.silentAtMs(coordinator) <= nowMs;
   }
 
-  async #ledgerOf(place: Place): Promise<Ledger> {
-    const result = await this.#step(place, { kind: 'ledger' });
+  /** Reads a partition's decided ledger. @throws KvError */
+  async ledgerOf(task: StepTask): Promise<Ledger> {
+    const result = await this.#step(task, { kind: 'ledger' });
     assert(result.kind === 'ledger', 'the step reads the ledger');
     return decodeLedger(result.ledger);
   }
+}
+
+/** Runs one piece of work for each partition of a transaction, many at once. */
+export function eachPartition<T>(
+  items: readonly T[],
+  work: (item: T) => Promise<void>,
+): Promise<void> {
+  return eachAtOnce(items, Math.min(items.length, SERIAL_LIMITS.stepsAtOnce), work);
 }
 
 /** An intent needs no list of the others. */

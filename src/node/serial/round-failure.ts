@@ -1,4 +1,4 @@
-import { withClause, KvError, type ErrorCode } from '../../core/errors.js';
+import { expected, withClause, KvError, type ErrorCode } from '../../core/errors.js';
 import { describeNeed, describeReports, type OperationKind } from '../routing/explain.js';
 import { outcomesOf } from '../routing/operation-context.js';
 import { reportOutcomes } from '../routing/replica-outcome.js';
@@ -72,6 +72,22 @@ export function withOutcome(error: KvError, mayApply: boolean): KvError {
     `${message}; it may still apply`,
     { outcome: 'unknown', brief, replicas, hints },
   );
+}
+
+/** A snapshot may take steps that are decisions, but its caller has written nothing. */
+export function failAsRead(error: unknown): never {
+  throw withTimeoutCode(expected(error), 'KV_READ_TIMEOUT');
+}
+
+/** A transaction may read before it writes, but its caller waits for a write. */
+export function failAsWrite(error: unknown): never {
+  throw withTimeoutCode(expected(error), 'KV_WRITE_TIMEOUT');
+}
+
+function withTimeoutCode(error: KvError, timeout: ErrorCode): KvError {
+  const { code, message, brief, replicas, hints } = error;
+  const isOther = code !== timeout && (code === 'KV_READ_TIMEOUT' || code === 'KV_WRITE_TIMEOUT');
+  return isOther ? new KvError(timeout, message, { brief, replicas, hints }) : error;
 }
 
 function explain(code: ErrorCode, title: string, { context, voters, poll }: Round): KvError {

@@ -349,6 +349,7 @@ export class Round implements BallotVoters {
     const { watermarkMs } = quorumState;
     return {
       address: this.#task.address,
+      settings,
       defaultTtlMs: this.voters.namespace.defaultTtlMs,
       purged: cutOffsBelow(settings, this.voters.namespace, { watermarkMs, nowMs }),
       keys,

@@ -1,13 +1,13 @@
 import { expected, KvError } from '../../core/errors.js';
-import { isAvailable, waitsForFinish } from '../../core/features.js';
+import { isAvailable } from '../../core/features.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import {
   isWide,
   isWrite,
-  needsTransactions,
   type ClientRequest,
   type ClientResult,
+  type SnapshotRequest,
   type WriteRequest,
   withWarnings,
 } from '../../core/operations.js';
@@ -22,19 +22,21 @@ import type { Transaction } from '../../core/transaction.js';
 import type { StoredRecord } from '../../core/version/record.js';
 import type { TraceView } from '../../core/views/trace-views.js';
 import { assert } from '../../stdx/assert.js';
+import { equalBytes, utf8Encode } from '../../stdx/bytes.js';
 import { ChurnMap } from '../../stdx/churn-map.js';
 import type { ReplicaPlan } from '../routing/replica-plan.js';
 import { neededIn } from '../routing/requirement.js';
 import type { TraceRecorder } from '../routing/trace-recorder.js';
 import type { CompletedCommand, Submission } from './batch.js';
 import { CallCopies } from './call-copies.js';
-import type { Command, Effect, Fallback } from './commands.js';
+import type { Command, Effect, Fallback, Write } from './commands.js';
 import { forward, forwardingOf, hedgeForward, isFailure, type ForwardRoute } from './forwarding.js';
 import { nameOf, type Lane } from './lanes.js';
 import { Proposer } from './proposer.js';
 import { BODY_HASH, encodeId, hashOf } from './receipts.js';
+import { inKeyOrder } from './repeats.js';
 import { Resolver, type RunStep } from './resolver.js';
-import { withOutcome } from './round-failure.js';
+import { failAsRead, withOutcome } from './round-failure.js';
 import type { ProposerParts } from './round.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
 import type { Snapshot } from './snapshot.js';
@@ -73,8 +75,14 @@ interface Ending {
 
 type Done = (result: ClientResult | KvError) => void;
 
-const NEW_REQUESTS =
-  'a transaction with several hash tags, more than 128 conditions or writes, or an id for its function';
+/** Who waits for an operation, and may take it back. */
+type Caller = Pick<Submission, 'reroute'> & { readonly done: Done };
+
+/** An operation that this node coordinates. */
+interface Job extends Caller {
+  readonly address: PartitionAddress;
+  readonly operation: SerialOperation;
+}
 
 const NO_KEY = {
   kind: 'read',
@@ -200,25 +208,11 @@ export class SerialCoordinator {
     });
   }
 
-  #coordinate(
-    address: PartitionAddress,
-    operation: SerialOperation,
-    { done, reroute }: Pick<Submission, 'reroute'> & { readonly done: Done },
-  ): void {
-    const { request, deadlineMs, trace } = operation;
-    const isNew = needsTransactions(request);
-    if (isNew && !this.#hasTransactions()) {
-      done(waitsForFinish(NEW_REQUESTS));
-      return;
-    }
-    // A turn only saves attempts, so a cluster that has none yet ignores it.
-    const hasTurn =
-      request.kind === 'snapshot' && (request.turn?.holdMs ?? 0) > 0 && this.#hasTransactions();
-    if (hasTurn || (isNew && isWide(request))) {
-      void this.#runWide(address, operation).then(
-        (ending) => done(this.#resultOf(operation, ending)),
-        (error: unknown) => done(expected(error)),
-      );
+  #coordinate(address: PartitionAddress, operation: SerialOperation, caller: Caller): void {
+    const { request } = operation;
+    const { done } = caller;
+    if (request.kind === 'snapshot' && (isWide(request) || (request.turn?.holdMs ?? 0) > 0)) {
+      this.#answer(operation, this.#readAcross(address, operation, request), done);
       return;
     }
     let command: Command;
@@ -228,6 +222,43 @@ export class SerialCoordinator {
       done(expected(error));
       return;
     }
+    const job = { address, operation, ...caller };
+    if (request.kind !== 'transact' || command.kind !== 'write') {
+      this.#runHere(job, command);
+      return;
+    }
+    const write = command;
+    const anchor = request.idKey === undefined ? address.partition : partitionOf(request.idKey);
+    if (request.id === undefined || !this.#hasClaims()) this.#write(job, write, anchor);
+    else
+      void this.#claim(job, request.id, anchor).then(
+        (claimed) => this.#write(job, { ...inKeyOrder(write), isClaimed: true }, claimed),
+        (error: unknown) => done(withOutcome(expected(error), false)),
+      );
+  }
+
+  /** Returns the partition that keeps an id's receipt: `anchor`, unless a call has chosen another. @throws KvError */
+  async #claim({ address, operation }: Job, id: string, anchor: Uint8Array): Promise<Uint8Array> {
+    const { deadlineMs, trace } = operation;
+    const partition = partitionOf(utf8Encode(id));
+    const result = await this.step(
+      { namespace: address.namespace, partition, deadlineMs, trace },
+      { kind: 'claim', id: encodeId(id), anchor },
+    );
+    assert(result.kind === 'claimed', 'a claim names the anchor');
+    return result.anchor;
+  }
+
+  #write(job: Job, write: Write, anchor: Uint8Array): void {
+    const { address, operation, done } = job;
+    if (isWide(operation.request) || !equalBytes(anchor, address.partition))
+      this.#answer(operation, this.#writeAcross(job, write, anchor), done);
+    else this.#runHere(job, write);
+  }
+
+  /** Runs a command that needs only its own partition. */
+  #runHere({ address, operation, reroute, done }: Job, command: Command): void {
+    const { deadlineMs, trace } = operation;
     this.#submit(address, {
       command,
       deadlineMs,
@@ -239,32 +270,48 @@ export class SerialCoordinator {
     });
   }
 
-  async #runWide(address: PartitionAddress, operation: SerialOperation): Promise<Ending> {
-    const { context } = this.#parts;
-    const { request, deadlineMs, trace } = operation;
-    const task = { namespace: address.namespace, deadlineMs, trace };
+  #answer(operation: SerialOperation, ending: Promise<Ending>, done: Done): void {
+    void ending.then(
+      (ended) => done(this.#resultOf(operation, ended)),
+      (error: unknown) => done(expected(error)),
+    );
+  }
+
+  async #writeAcross(
+    { address, operation }: Job,
+    write: Write,
+    anchor: Uint8Array,
+  ): Promise<Ending> {
+    const { deadlineMs, trace } = operation;
     // Nothing may fail after the commit, so the result shows the voters of the first key.
-    const voters = votersOf(context.plans(), address);
-    if (request.kind === 'snapshot') {
-      const read = (keys: readonly Uint8Array[], keysOnly: boolean): Promise<PartitionSnapshot> => {
-        const part = { ...request, key: keys[0]!, keys, keysOnly, trace: false, turn: undefined };
-        return this.#readPart(voters.namespace, { ...operation, request: part, trace: undefined });
-      };
-      const parts = {
-        context,
-        step: this.step,
-        transactions: this.#transactions,
-        copies: this.#snapshots,
-        read,
-      };
-      const snapshot = await readWide(parts, task, request).catch(failAsRead);
-      return { effect: { kind: 'snapshot', snapshot }, round: { voters, acks: () => [] } };
-    }
-    const write = this.#commandOf(request);
-    assert(request.kind === 'transact' && write.kind === 'write', 'only a transaction is wide');
-    const anchorKey = request.idKey ?? request.key;
-    const { effect, acks } = await this.#transactions.transact(task, write, anchorKey);
+    const voters = votersOf(this.#parts.context.plans(), address);
+    const task = { namespace: address.namespace, deadlineMs, trace };
+    const { effect, acks } = await this.#transactions.transact(task, write, anchor);
     return { effect, round: { voters, acks: () => acks } };
+  }
+
+  async #readAcross(
+    address: PartitionAddress,
+    operation: SerialOperation,
+    request: SnapshotRequest,
+  ): Promise<Ending> {
+    const { context } = this.#parts;
+    const { deadlineMs, trace } = operation;
+    const voters = votersOf(context.plans(), address);
+    const read = (keys: readonly Uint8Array[], keysOnly: boolean): Promise<PartitionSnapshot> => {
+      const part = { ...request, key: keys[0]!, keys, keysOnly, trace: false, turn: undefined };
+      return this.#readPart(voters.namespace, { ...operation, request: part, trace: undefined });
+    };
+    const parts = {
+      context,
+      step: this.step,
+      transactions: this.#transactions,
+      copies: this.#snapshots,
+      read,
+    };
+    const task = { namespace: address.namespace, deadlineMs, trace };
+    const snapshot = await readWide(parts, task, request).catch(failAsRead);
+    return { effect: { kind: 'snapshot', snapshot }, round: { voters, acks: () => [] } };
   }
 
   async #readPart(namespace: Namespace, operation: SerialOperation): Promise<PartitionSnapshot> {
@@ -283,7 +330,7 @@ export class SerialCoordinator {
 
   /** Ends the intents that a partition has now. @throws KvError */
   async endIntents(namespace: number, partition: Uint8Array): Promise<void> {
-    if (this.#hasTransactions()) await this.#resolver.endIntents({ namespace, partition });
+    await this.#resolver.endIntents({ namespace, partition });
   }
 
   /** Ends a partition's outcomes up to `dueMs` and its intents, and settles it. @throws KvError */
@@ -295,9 +342,9 @@ export class SerialCoordinator {
     await this.settle(namespace, partition);
   }
 
-  #hasTransactions(): boolean {
+  #hasClaims(): boolean {
     const settings = this.#parts.context.metadata.current()?.metadata.settings;
-    return isAvailable(settings ?? DEFAULT_SETTINGS, 'transactions');
+    return isAvailable(settings ?? DEFAULT_SETTINGS, 'namespaceIds');
   }
 
   /** Commits every earlier proposal of a partition on a quorum, or rules it out. @throws KvError */
@@ -510,13 +557,6 @@ function userIdOf(request: ClientRequest): string | undefined {
 
 function transactionOf(request: WriteRequest): Transaction {
   return request.kind === 'transact' ? request : { conditions: [], writes: [request] };
-}
-
-/** The steps of a snapshot are decisions, but its caller has written nothing. */
-function failAsRead(error: unknown): never {
-  const { code, message, brief, replicas, hints } = expected(error);
-  if (code !== 'KV_WRITE_TIMEOUT') throw error;
-  throw new KvError('KV_READ_TIMEOUT', message, { brief, replicas, hints });
 }
 
 function stopped(): KvError {

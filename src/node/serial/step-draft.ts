@@ -10,11 +10,19 @@ import {
   type StepResult,
 } from '../../core/serial/steps.js';
 import type { PartitionSnapshot } from '../../core/snapshot.js';
+import { expiryOf } from '../../core/version/time-to-live.js';
 import type { Version } from '../../core/version/version.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { keysReadIn, type Effect } from './commands.js';
 import type { Draft } from './draft.js';
-import { encodeId, encodeResult, refusalCodeOf } from './receipts.js';
+import {
+  anchorIn,
+  claimIdOf,
+  claimReceipt,
+  encodeId,
+  encodeResult,
+  refusalCodeOf,
+} from './receipts.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
 
 const ABORTED = encodeResult(new KvError('KV_CONTENDED', ''));
@@ -41,12 +49,30 @@ export class StepDraft {
         return this.abort(step.attempt, version);
       case 'resolve':
         return this.resolve(step);
+      case 'claim':
+        return this.claim(step, version);
       case 'forget':
         ledger.removeOutcome(step.attempt);
         return DONE;
       case 'ledger':
         return stepped({ kind: 'ledger', ledger: ledger.encode() });
     }
+  }
+
+  /** Returns the anchor of a user's id. The first call chooses it, and every call renews the claim. */
+  claim({ id, anchor: offered }: StepOf<'claim'>, version: Version): Effect {
+    const draft = this.#draft;
+    const known = draft.receiptOf(claimIdOf(id));
+    // The claim must outlive the receipt, which the call may store until it is too old to run.
+    const neededMs = draft.latestMs() + SERIAL_LIMITS.userIdMs + 2 * SERIAL_LIMITS.retryMs;
+    const unclaimed = draft.receiptOf(id) === undefined ? offered : draft.partition;
+    const anchor = known === undefined ? unclaimed : anchorIn(known);
+    if (known === undefined || known.untilMs < neededMs) {
+      const refusal = draft.refuseUnconfirmed([], [], id);
+      if (refusal !== undefined) return refusal;
+      draft.store(claimReceipt(id, anchor, { version, untilMs: neededMs + SERIAL_LIMITS.retryMs }));
+    }
+    return stepped({ kind: 'claimed', anchor });
   }
 
   intend(step: StepOf<'intend'>, version: Version, ahead: () => Intent | undefined): Effect {
@@ -58,7 +84,7 @@ export class StepDraft {
     const known = ledger.intentOf(attempt);
     // A reservation does not delay an expiry, so a duplicate must check the clock again.
     if (known !== undefined) return draft.refuseUnconfirmed(keysReadIn(part)) ?? held(known);
-    const receipt = part.call && draft.receiptOf(part.call.id);
+    const receipt = this.#receiptOfCall(part);
     if (receipt !== undefined) {
       ledger.endTurn(part.turn);
       return stepped({ kind: 'repeated', receipt, acks: [] });
@@ -92,7 +118,7 @@ export class StepDraft {
     const { attempt, part, call } = step;
     const ended = draft.refuseTooOld(attempt) ?? this.#endOf(attempt);
     if (ended !== undefined) return ended;
-    const repeat = part.call && draft.receiptOf(part.call.id);
+    const repeat = this.#receiptOfCall(part);
     if (repeat !== undefined) {
       ledger.endTurn(part.turn);
       this.abort(attempt, issued);
@@ -133,7 +159,11 @@ export class StepDraft {
     if (intent === undefined || !isSame(intent.version, version ?? intent.version)) return DONE;
     draft.ledger.removeIntent(intent);
     if (intent.id !== undefined && outcome?.receipt !== undefined) draft.store(outcome.receipt);
-    if (outcome?.isApplied === true) draft.apply(intent.writes, outcome.version);
+    if (outcome?.isApplied === true)
+      draft.apply(
+        intent.writes.map((one) => delayed(one, outcome.delayMs)),
+        outcome.version,
+      );
     return DONE;
   }
 
@@ -149,10 +179,11 @@ export class StepDraft {
     if (by !== undefined) return { kind: 'blocked', by };
     const result = refusal?.result ?? encodeResult(sums.map(({ sum }) => sum));
     const ofCall = call && draft.receiptFor(call, { version, result, hasWrites }, part.fromMs);
+    const delayMs = this.#delayOf(part);
     const forAnchor = part.call === undefined ? ofCall : undefined;
     const outcome: Outcome | undefined =
       forAnchor !== undefined || (isApplied && hasWrites && intents.length > 0)
-        ? { attempt, version, isApplied, receipt: forAnchor, intents }
+        ? { attempt, version, isApplied, delayMs, receipt: forAnchor, intents }
         : undefined;
     if (outcome !== undefined && !ledger.hasRoomFor(outcome)) return overloaded();
     const receipt = receiptOf(attempt, version, result);
@@ -160,9 +191,33 @@ export class StepDraft {
     if (hasWrites || ofCall !== undefined) draft.store(receipt);
     if (ofCall !== undefined && forAnchor === undefined) draft.store(ofCall);
     if (outcome !== undefined) ledger.addOutcome(outcome);
-    if (isApplied) draft.apply(writes, version);
+    if (isApplied)
+      draft.apply(
+        writes.map((one) => this.#unlessLapsed(delayed(one, delayMs))),
+        version,
+      );
     ledger.endTurn(part.turn);
     return stepped({ kind: 'ended', receipt, outcome, snapshot: this.#snapshotOf(part), acks: [] });
+  }
+
+  /** Returns how long an attempt has taken until its commit, as far as this node's clock can tell. */
+  #delayOf({ fromMs }: Part): number {
+    const draft = this.#draft;
+    const isKnown = fromMs !== undefined && draft.refuseToJudge() === undefined;
+    return isKnown && draft.has('commitTtls') ? Math.max(0, draft.latestMs() - fromMs) : 0;
+  }
+
+  /** Turns a write that has expired already into a delete, because the rest of this batch checks no expiry. */
+  #unlessLapsed(write: FinalWrite): FinalWrite {
+    const { expiresAtMs } = write;
+    if (expiresAtMs === undefined || this.#draft.nowMs() < expiresAtMs) return write;
+    return { ...write, value: undefined, expiresAtMs: undefined };
+  }
+
+  /** A receipt from before metadata format 13 has no claim, so it may be outside the anchor. */
+  #receiptOfCall({ call, claimedId }: Part): Receipt | undefined {
+    const id = call?.id ?? claimedId;
+    return id && this.#draft.receiptOf(id, call);
   }
 
   /** Returns how an attempt has ended, if it has. An outcome may outlive the attempt's receipt. */
@@ -233,6 +288,13 @@ function receiptOf(attempt: Version, version: Version, result: Uint8Array): Rece
 function overloaded(): Effect {
   const message = 'overloaded: too many transactions of one partition are unfinished; retry';
   return { kind: 'refused', error: new KvError('KV_OVERLOADED', message) };
+}
+
+/** Makes a write's time to live count from the commit of its attempt. */
+function delayed(write: FinalWrite, delayMs: number): FinalWrite {
+  const { hasTtl, expiresAtMs } = write;
+  if (!hasTtl || expiresAtMs === undefined) return write;
+  return { ...write, expiresAtMs: expiryOf(delayMs, expiresAtMs) };
 }
 
 function keyOf({ key }: FinalWrite): Uint8Array {

@@ -14,7 +14,7 @@ import { votersOf } from './voters.js';
 type Done = (result: StepResult | KvError) => void;
 type Submit = (address: PartitionAddress, submission: Submission) => void;
 
-interface RoutedStep extends Pick<StepTask, 'trace' | 'isForwarded'> {
+interface RoutedStep extends Pick<StepTask, 'trace' | 'isForwarded' | 'onSent'> {
   readonly address: PartitionAddress;
   readonly step: Step;
   readonly deadlineMs: number;
@@ -36,11 +36,11 @@ export class StepRouter {
   /** @throws KvError */
   run(task: StepTask, step: Step): Promise<StepResult> {
     const { clock, buggify } = this.#parts.context;
-    const { namespace, partition, trace, isForwarded } = task;
+    const { namespace, partition, trace, isForwarded, onSent } = task;
     const deadlineMs = task.deadlineMs ?? clock.monotonicMs() + LIMITS.requestMs;
     const address = { namespace, token: tokenOf(partition), partition };
     return new Promise((resolve, reject) => {
-      const routed = { address, step, deadlineMs, trace, isForwarded };
+      const routed = { address, step, deadlineMs, trace, isForwarded, onSent };
       const done: Done = (result) => (result instanceof KvError ? reject(result) : resolve(result));
       if (buggify('transaction.repeated-step'))
         this.#routeLate({ ...routed, trace: undefined }, () => undefined);
@@ -59,6 +59,7 @@ export class StepRouter {
     const { context, random } = this.#parts;
     const chance = random.nextFloat();
     const delayMs = 1.25 * SERIAL_LIMITS.holdMs * chance * chance * chance * chance;
+    routed.onSent?.();
     context.clock.after(delayMs, () => this.#route(routed, done));
   }
 
@@ -69,6 +70,7 @@ export class StepRouter {
     const owner = this.#ownerOf(routed);
     if (owner === undefined) return false;
     const { nodeId } = owner;
+    routed.onSent?.();
     const again = (end: Done): void => this.#runHere(routed, end);
     const first = (end: Done): void =>
       forwardStep(parts, { nodeId, address, step, deadlineMs }, (result) => {
@@ -101,12 +103,13 @@ export class StepRouter {
   }
 
   #runHere(routed: RoutedStep, done: Done, reroute?: () => boolean): void {
-    const { address, step, deadlineMs, trace } = routed;
+    const { address, step, deadlineMs, trace, onSent } = routed;
     this.#submit(address, {
       command: { kind: 'step', step },
       deadlineMs,
       trace,
       reroute,
+      onSent,
       done: (completed) => done(completed instanceof KvError ? completed : resultOf(completed)),
     });
   }

@@ -8,10 +8,9 @@ import {
 } from '../../core/snapshot.js';
 import { formatVersion } from '../../core/version/version.js';
 import { assert } from '../../stdx/assert.js';
-import { eachAtOnce } from '../../stdx/at-once.js';
 import { byteText } from '../../stdx/byte-text.js';
 import type { CallCopies } from './call-copies.js';
-import type { RunStep } from './resolver.js';
+import { eachPartition, type RunStep } from './resolver.js';
 import type { ProposerParts } from './round.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
 import {
@@ -78,11 +77,10 @@ class WideSnapshot {
     const { keysOnly, turn } = this.#request;
     const shares = this.#shares;
     const age = turn?.age ?? context.hlc.issue('order');
-    await this.#each(async (share) => {
-      const reading =
-        turn !== undefined && turn.holdMs > 0
-          ? this.#reserve(share, turn)
-          : read(share.reads, keysOnly);
+    const isReserving = turn !== undefined && turn.holdMs > 0;
+    if (isReserving) await transactions.checkQuorums(this.#task, shares);
+    await eachPartition(shares, async (share) => {
+      const reading = isReserving ? this.#reserve(share, turn) : read(share.reads, keysOnly);
       this.#note(share, await reading);
     });
     if (shares.length > 1 && !(await this.isUnchanged())) {
@@ -96,7 +94,7 @@ class WideSnapshot {
   /** Reads the versions again. If they are the same, all keys had them between the two passes. */
   async isUnchanged(): Promise<boolean> {
     let changes = 0;
-    await this.#each(async (share) => {
+    await eachPartition(this.#shares, async (share) => {
       if (changes > 0) return;
       const { entries } = await this.#parts.read(share.reads, true);
       const isEqual = ({ found, version }: KeyState, at: number): boolean =>
@@ -128,11 +126,6 @@ class WideSnapshot {
     );
     assert(result.kind === 'held' && result.snapshot !== undefined, 'a reservation reads its keys');
     return result.snapshot;
-  }
-
-  #each(work: (share: Share) => Promise<void>): Promise<void> {
-    const atOnce = Math.min(this.#shares.length, SERIAL_LIMITS.stepsAtOnce);
-    return eachAtOnce(this.#shares, atOnce, work);
   }
 
   /** Checks the size as the values arrive, so that a small request cannot gather far too much. */

@@ -1,6 +1,6 @@
 import { expected, KvError } from '../../core/errors.js';
 import { partitionOf } from '../../core/ring/token.js';
-import { ballotAt, higherOf } from '../../core/serial/paxos-rules.js';
+import { higherOf, isSame } from '../../core/serial/paxos-rules.js';
 import {
   joinReports,
   type Call,
@@ -12,15 +12,21 @@ import type { PartitionSnapshot } from '../../core/snapshot.js';
 import type { Condition, TransactionWrite } from '../../core/transaction.js';
 import { formatVersion, type Version } from '../../core/version/version.js';
 import { assert } from '../../stdx/assert.js';
-import { eachAtOnce } from '../../stdx/at-once.js';
 import { byteText } from '../../stdx/byte-text.js';
 import type { TraceRecorder } from '../routing/trace-recorder.js';
 import { CallCopies } from './call-copies.js';
 import { isAddition, type Effect, type Write } from './commands.js';
-import { repeatOf } from './draft.js';
+import { repeatOf, sumsAsGiven } from './repeats.js';
+import { answeringVotersOf, missingQuorumOf } from './quorum-checks.js';
 import { isUserId, resultOf } from './receipts.js';
-import { withoutNames, type Resolution, type Resolver, type RunStep } from './resolver.js';
-import { withOutcome } from './round-failure.js';
+import {
+  eachPartition,
+  withoutNames,
+  type Resolution,
+  type Resolver,
+  type RunStep,
+} from './resolver.js';
+import { failAsWrite, withOutcome } from './round-failure.js';
 import type { ProposerParts } from './round.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
 
@@ -78,7 +84,10 @@ export class Shares {
   readonly #shares = new Map<string, Share>();
 
   of(key: Uint8Array): Share {
-    const partition = partitionOf(key);
+    return this.at(partitionOf(key));
+  }
+
+  at(partition: Uint8Array): Share {
     const name = byteText(partition);
     let share = this.#shares.get(name);
     if (share === undefined) {
@@ -110,19 +119,19 @@ export class WideTransactions {
     this.#resolver = resolver;
   }
 
-  /** @param anchorKey a key of the partition that keeps the receipt @throws KvError */
-  transact(task: WideTask, write: Write, anchorKey: Uint8Array): Promise<WideEnd> {
+  /** @param anchor the partition that keeps the receipt @throws KvError */
+  transact(task: WideTask, write: Write, anchor: Uint8Array): Promise<WideEnd> {
     const { id, call, hash } = write;
     const name = [task.namespace, formatVersion(call), hash.hi, hash.lo, byteText(id)].join(' ');
     return this.#copies.run(name, task.deadlineMs, (earlier) =>
-      earlier?.isFinal === true ? Promise.resolve(earlier) : this.#transact(task, write, anchorKey),
+      earlier?.isFinal === true ? Promise.resolve(earlier) : this.#transact(task, write, anchor),
     );
   }
 
-  async #transact(task: WideTask, write: Write, anchorKey: Uint8Array): Promise<WideEnd> {
+  async #transact(task: WideTask, write: Write, anchor: Uint8Array): Promise<WideEnd> {
     const { conditions, writes, id, call, turn } = write;
     const shares = new Shares();
-    shares.of(anchorKey);
+    shares.at(anchor);
     for (const one of conditions) shares.of(one.key).conditions.push(one);
     for (const one of writes) shares.of(one.key).writes.push(one);
     for (const [rank, { key }] of [...conditions, ...writes].entries())
@@ -144,7 +153,7 @@ export class WideTransactions {
     this.#parts.counters.transactions[isRefused ? 'refused' : 'committed'].inc();
     const effect: Effect = isRefused
       ? { kind: 'refused', error: result }
-      : { kind: 'written', version, sums: result, untilMs, isRepeat: false };
+      : { kind: 'written', version, sums: sumsAsGiven(write, result), untilMs, isRepeat: false };
     return { effect, acks: end.acks, isFinal: !isRefused || write.isRetry || writes.length === 0 };
   }
 
@@ -156,6 +165,7 @@ export class WideTransactions {
     // A client's retry or hedge must not start again with a time that has proved too short.
     holdMs = Math.max(holdMs, hlc.read().ms - job.age.ms);
     for (let passedMs = 0; ; holdMs *= 2) {
+      await this.checkQuorums(job, job.shares, decider);
       const leftMs = job.deadlineMs - clock.monotonicMs();
       const run: Run = {
         job,
@@ -174,7 +184,7 @@ export class WideTransactions {
     }
   }
 
-  /** The anchor follows from the request alone, so that every retry finds the same receipt. */
+  /** The anchor does not depend on the decider, so that every retry finds the same receipt. */
   anchorOf({ shares }: Job, _decider: Share): Share {
     return shares[0]!;
   }
@@ -190,15 +200,17 @@ export class WideTransactions {
 
   async #attempt(run: Run): Promise<End> {
     const { job, decider, attempt } = run;
-    const { namespace, trace, write } = job;
+    const { namespace, trace } = job;
     const deadlineMs = stepDeadlineMs(job, this.#parts.context.clock.monotonicMs());
     const early = await this.#intendAll(run, deadlineMs).catch(expected);
     if (early !== undefined) return this.#conclude(run, early);
     const there = { namespace, partition: decider.partition };
-    const end = await this.#step({ deadlineMs, trace, ...there }, this.#decideStep(run)).catch(
-      expected,
-    );
-    if (!(end instanceof KvError) || write === undefined) return this.#conclude(run, end);
+    let sendings = 0;
+    const task = { deadlineMs, trace, onSent: () => (sendings += 1), ...there };
+    const end = await this.#step(task, this.#decideStep(run)).catch(expected);
+    if (onlyReads(job))
+      return this.#conclude(run, await this.#checkLocks(run, end).catch(expected));
+    if (!(end instanceof KvError) || sendings === 0) return this.#conclude(run, end);
     const abort = { kind: 'abort', attempt } as const;
     const known = await this.#step({ deadlineMs: job.deadlineMs, ...there }, abort).catch(expected);
     // Later, the decider no longer knows whether an attempt without an outcome has committed.
@@ -210,21 +222,61 @@ export class WideTransactions {
     throw withOutcome(end, true);
   }
 
+  /**
+   * Makes sure that every partition has a quorum, so that no key is locked for a call that must fail.
+   * Only the decider can free the locks, so one missing voter is reason enough to try its quorum.
+   * @throws KvError
+   */
+  async checkQuorums(task: WideTask, shares: readonly Share[], decider?: Share): Promise<void> {
+    const { context } = this.#parts;
+    const { namespace, trace } = task;
+    const doubtful = shares.filter((share) => {
+      const place = { namespace, partition: share.partition };
+      const answering = answeringVotersOf(context, place);
+      const missing = answering === 'too few' ? missingQuorumOf(context, place) : undefined;
+      if (missing !== undefined) throw missing;
+      return answering === 'too few' || (answering === 'quorum' && share === decider);
+    });
+    const deadlineMs = stepDeadlineMs(task, context.clock.monotonicMs());
+    await eachPartition(doubtful, async ({ partition }) => {
+      await this.#resolver.ledgerOf({ namespace, partition, deadlineMs, trace }).catch(failAsWrite);
+    });
+  }
+
+  /**
+   * An attempt that only reads holds if it still has all its locks, because a waiter drops those
+   * without asking the decider.
+   * @throws KvError
+   */
+  async #checkLocks({ job, held }: Run, end: StepResult | KvError): Promise<StepResult | KvError> {
+    if (end instanceof KvError || end.kind !== 'ended') return end;
+    const { namespace, deadlineMs, trace } = job;
+    let lost = 0;
+    await eachPartition([...held], async ([{ partition }, own]) => {
+      if (lost > 0) return;
+      const task = { namespace, partition, deadlineMs, trace };
+      const { intents } = await this.#resolver.ledgerOf(task).catch(failAsWrite);
+      if (!intents.some(({ version }) => isSame(version, own?.version))) lost += 1;
+    });
+    return lost === 0 ? end : { kind: 'aborted', passedMs: 0 };
+  }
+
   /** Stores the intents. Returns the call's receipt, if the anchor has one. @throws KvError */
   async #intendAll(run: Run, deadlineMs: number): Promise<ResultOf<'repeated'> | undefined> {
     const { job, attempt, holdMs, held } = run;
     const { namespace, trace, age } = job;
     const others = job.shares.filter((share) => share !== run.decider);
     const coordinator = this.#parts.context.router.ownId;
-    const holder = { attempt, age, holdMs, coordinator, decider: run.decider.partition };
+    const holder = { attempt, age, holdMs, coordinator };
     let repeated: ResultOf<'repeated'> | undefined;
-    const atOnce = Math.min(others.length, SERIAL_LIMITS.stepsAtOnce);
-    await eachAtOnce(others, atOnce, async (share) => {
+    await eachPartition(others, async (share) => {
       if (repeated !== undefined) return;
       held.set(share, undefined);
+      // A lock that has nothing to apply must not depend on another range.
+      const { partition: decider } = onlyReads(job) ? share : run.decider;
       const result = await this.#step(
         { namespace, partition: share.partition, deadlineMs, trace },
-        { kind: 'intend', part: this.#partOf(run, share), mayWound: true, ...holder },
+        { kind: 'intend', part: this.#partOf(run, share), mayWound: true, decider, ...holder },
       );
       if (result.kind === 'repeated') repeated = result;
       if (result.kind !== 'held') return;
@@ -252,7 +304,7 @@ export class WideTransactions {
       intents: held
         .filter(({ share }) => this.#hasWork(run, share))
         .map(({ share: { partition }, version }) => ({ partition, version })),
-      above: held.reduce((highest, { version }) => higherOf(version, highest), ballotAt(0)),
+      above: held.reduce((highest, { version }) => higherOf(version, highest), attempt),
       call: write,
       hasWrites: write !== undefined && write.writes.length > 0,
       isAddition: write !== undefined && isAddition(write),
@@ -300,11 +352,16 @@ export class WideTransactions {
     const { job, fromMs, passedMs } = run;
     const { keysOnly, turn } = job;
     const call = this.#callIn(run, share);
-    return { conditions, writes, reads, ranks, keysOnly, call, turn, fromMs, passedMs };
+    const claimedId =
+      call === undefined && job.write?.isClaimed === true ? job.write.id : undefined;
+    return { conditions, writes, reads, ranks, keysOnly, call, claimedId, turn, fromMs, passedMs };
   }
 
   /** Chooses the only partition that writes, or else the busiest, because the decider locks nothing. */
-  #deciderOf({ namespace, shares }: Job): Share {
+  #deciderOf(job: Job): Share {
+    const { namespace, shares, write } = job;
+    // A function that wrote nothing stores only its id, and the anchor needs no outcome for that.
+    if (write !== undefined && onlyReads(job)) return shares[0]!;
     const nowMs = this.#parts.context.clock.monotonicMs();
     const { periodMs, partitions } = SERIAL_LIMITS.uses;
     if (nowMs - this.#usesSinceMs >= periodMs || this.#uses[0].size >= partitions)
@@ -330,6 +387,11 @@ export function stepDeadlineMs(
   nowMs: number,
 ): number {
   return deadlineMs - Math.min(SERIAL_LIMITS.abortMs, (deadlineMs - nowMs) / 4);
+}
+
+/** Whether a call stores nothing that depends on what it reads. */
+function onlyReads({ write }: Job): boolean {
+  return write === undefined || (write.isBody && write.writes.length === 0);
 }
 
 function contended(): KvError {

@@ -21,8 +21,10 @@ import {
 } from './mode-message.js';
 
 /** The position of a kind is its tag on the wire. */
-const STEP_KINDS = ['intend', 'decide', 'abort', 'resolve', 'forget', 'ledger'] as const;
-const RESULT_KINDS = ['held', 'ended', 'repeated', 'aborted', 'ledger', 'done'] as const;
+const STEP_KINDS = ['intend', 'decide', 'abort', 'resolve', 'forget', 'ledger', 'claim'] as const;
+const RESULT_KINDS = ['held', 'ended', 'repeated', 'aborted', 'ledger', 'done', 'claimed'] as const;
+/** The flags of a part. */
+const PART = { keysOnly: 1, hasClaimedId: 2 } as const;
 
 export function writeStep(fields: FieldWriter, step: Step): FieldWriter {
   fields.u8(STEP_KINDS.indexOf(step.kind));
@@ -41,6 +43,8 @@ export function writeStep(fields: FieldWriter, step: Step): FieldWriter {
       return fields.optional(step.outcome, (one) => writeOutcome(fields, one)).version(step.above);
     case 'ledger':
       return fields;
+    case 'claim':
+      return fields.bytes(step.id).bytes(step.anchor);
   }
 }
 
@@ -77,25 +81,34 @@ export function readStep(fields: FieldReader): Step {
       };
     case 'ledger':
       return { kind };
+    case 'claim':
+      return { kind, id: fields.bytes(), anchor: fields.bytes() };
   }
 }
 
 function writePart(fields: FieldWriter, part: Part): FieldWriter {
   fields.bytes(encodeTransaction(part)).list(part.ranks, (rank) => fields.u16(rank));
-  fields.list(part.reads, (key) => fields.bytes(key)).u8(Number(part.keysOnly));
+  const { keysOnly, claimedId } = part;
+  const flags = (keysOnly ? PART.keysOnly : 0) + (claimedId === undefined ? 0 : PART.hasClaimedId);
+  fields.list(part.reads, (key) => fields.bytes(key)).u8(flags);
+  if (claimedId !== undefined) fields.bytes(claimedId);
   writeCall(fields, part.call).optional(part.fromMs, (ms) => fields.u48(ms));
   return fields.u48(part.passedMs);
 }
 
 function readPart(fields: FieldReader): Part {
   const { conditions, writes, turn } = decodeTransaction(fields.bytes());
+  const ranks = fields.list(() => fields.u16());
+  const reads = fields.list(() => fields.bytes());
+  const flags = fields.u8();
   return {
     conditions,
     writes,
     turn,
-    ranks: fields.list(() => fields.u16()),
-    reads: fields.list(() => fields.bytes()),
-    keysOnly: fields.u8() !== 0,
+    ranks,
+    reads,
+    keysOnly: (flags & PART.keysOnly) !== 0,
+    claimedId: (flags & PART.hasClaimedId) === 0 ? undefined : fields.bytes(),
     call: readCall(fields),
     fromMs: fields.optional(() => fields.u48()),
     passedMs: fields.u48(),
@@ -139,6 +152,8 @@ export function writeStepResult(fields: FieldWriter, result: StepResult): FieldW
       return fields.optional(result.ledger, (one) => fields.bytes(one));
     case 'done':
       return fields;
+    case 'claimed':
+      return fields.bytes(result.anchor);
   }
 }
 
@@ -172,5 +187,7 @@ export function readStepResult(fields: FieldReader): StepResult {
       return { kind, ledger: fields.optional(() => fields.bytes()) };
     case 'done':
       return { kind };
+    case 'claimed':
+      return { kind, anchor: fields.bytes() };
   }
 }

@@ -215,10 +215,19 @@ const separateExpiries = both(
   inMethod(LedgerDraft.prototype, 'delaysExpiry', () => () => false),
 );
 
-const receiptInDecider = inMethod(
-  WideTransactions.prototype,
-  'anchorOf',
-  () => (_, decider) => decider,
+/** The other partitions look for a receipt too, in case it has no claim. */
+const receiptInDecider = both(
+  inMethod(WideTransactions.prototype, 'anchorOf', () => (_, decider) => decider),
+  inMethod(
+    StepDraft.prototype,
+    'run',
+    (right) =>
+      function (this: StepDraft, ...[step, version, ahead]) {
+        const blind =
+          'part' in step ? { ...step, part: { ...step.part, claimedId: undefined } } : step;
+        return right.call(this, blind, version, ahead);
+      },
+  ),
 );
 
 const noRoomToFinish = inMethod(

@@ -8,6 +8,7 @@ import { Resolver } from '../../../src/node/serial/resolver.js';
 import { NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 import { Deferred } from '../../../src/stdx/deferred.js';
+import { withLittleUpkeep } from '../../support/cluster/booted-cluster.js';
 import { A, B, D, SerialCluster, X } from '../../support/serial/serial-cluster.js';
 import {
   absent,
@@ -326,7 +327,11 @@ describe('expiry', () => {
   });
 
   it('hides a value that has expired before its commit, also from its own batch', async () => {
-    const stage = await wideCluster();
+    // Until the upgrade is finished, a TTL counts from the start of the attempt.
+    const stage = await wideCluster((cluster) => {
+      withLittleUpkeep(cluster);
+      cluster.settings = { ...cluster.settings, finishedFormat: 12 };
+    });
     const resume = delay(stage, 'decide');
     const slow = stage.send(transact([put('a', 'brief', 50), put('b', 'x')]));
     await stage.wait(150);

@@ -66,12 +66,13 @@ type Interceptor = (
   run: () => Promise<StepResult>,
 ) => Promise<StepResult> | undefined;
 
-/** Three nodes with a serial namespace, in which a test delays, repeats or loses the steps of transactions. */
+/** Nodes with a serial namespace, in which a test delays, repeats or loses the steps of transactions. */
 export async function wideCluster(
   prepare: NonNullable<Parameters<typeof BootedCluster.of>[2]> = withLittleUpkeep,
   spec: Partial<NamespaceSpec> = {},
+  size = 3,
 ) {
-  const cluster = await BootedCluster.of(3, 5, (one) => {
+  const cluster = await BootedCluster.of(size, 5, (one) => {
     one.finishUpgrade();
     prepare(one);
   });
@@ -86,7 +87,9 @@ export async function wideCluster(
     const late = (): Promise<StepResult> =>
       right.call(this, { ...task, deadlineMs: undefined }, step);
     if (task.isForwarded === true) return run();
-    return hooks.intercept?.(step, utf8Decode(task.partition), late) ?? run();
+    const intercepted = hooks.intercept?.(step, utf8Decode(task.partition), late);
+    if (intercepted !== undefined) task.onSent?.();
+    return intercepted ?? run();
   });
   onTestFinished(() => spy.mockRestore());
   const send = (

@@ -18,6 +18,7 @@ import type {
 import type { TransactionWrite } from '../../../../src/core/transaction.js';
 import type { Version } from '../../../../src/core/version/version.js';
 import type { Write } from '../../../../src/node/serial/commands.js';
+import { DEFAULT_SETTINGS } from '../../../../src/core/settings.js';
 import { Draft } from '../../../../src/node/serial/draft.js';
 import { Lanes } from '../../../../src/node/serial/lanes.js';
 import { encodeId, hashOf } from '../../../../src/node/serial/receipts.js';
@@ -151,6 +152,7 @@ describe('a draft', () => {
     return new Draft({
       purged: NO_CUT_OFFS,
       address: { namespace: 1, token: 1, partition: a },
+      settings: DEFAULT_SETTINGS,
       defaultTtlMs: 100,
       keys: [],
       states,

@@ -54,11 +54,17 @@ const report = {
   validUntilMs: 7,
 };
 const intents = [{ partition: key, version }];
-const outcome = { attempt: ballot, version, isApplied: true, receipt, intents };
-const writes = [{ key, value: key, expiresAtMs: 8, originMs: 9 }];
+const outcome = { attempt: ballot, version, isApplied: true, delayMs: 7, receipt, intents };
+const writes = [true, false].map((hasTtl) => ({
+  key,
+  value: key,
+  expiresAtMs: 8,
+  hasTtl,
+  originMs: 9,
+}));
 const entries = {
   intents: [{ ...holder, version, id: receipt.id, reads: [key], writes, report }],
-  outcomes: [outcome],
+  outcomes: [outcome, { ...outcome, delayMs: 0 }],
 };
 const ledger = encodeLedger(entries);
 const call = { id: receipt.id, hash: receipt.hash, call: version, isRetry: true, isBody: true };
@@ -68,6 +74,7 @@ const part = {
   reads: [key],
   keysOnly: true,
   call,
+  claimedId: receipt.id,
   turn: version,
   fromMs: 5,
   passedMs: 4,
@@ -95,6 +102,7 @@ const STEPS = [
   { kind: 'resolve', attempt: version, version, outcome, above: ballot },
   { kind: 'forget', attempt: version },
   { kind: 'ledger' },
+  { kind: 'claim', id: receipt.id, anchor: key },
 ] as const;
 const STEP_RESULTS = [
   { kind: 'held', version, report, snapshot },
@@ -102,6 +110,7 @@ const STEP_RESULTS = [
   { kind: 'repeated', receipt, acks: ['n1'] },
   { kind: 'aborted', passedMs: 3 },
   { kind: 'ledger', ledger },
+  { kind: 'claimed', anchor: key },
   { kind: 'done' },
 ] as const;
 
