@@ -1,5 +1,4 @@
 import { expected, KvError } from '../../core/errors.js';
-import { isAvailable } from '../../core/features.js';
 import {
   afterCommit,
   assertAcceptorAdvances,
@@ -480,10 +479,10 @@ export class Acceptor {
 
   /** The head may have kept receipts, of ids that were at most `keptLeadMs` ahead of its ballot. */
   #noteLostHead(lane: Lane): void {
-    const { hlc, settings } = this.#parts;
+    const { hlc } = this.#parts;
     this.#noteDamage(lane);
     const untilMs = hlc.read().ms + SERIAL_LIMITS.keptLeadMs + SERIAL_LIMITS.retryMs;
-    if (isAvailable(settings(), 'oneRound')) lane.kept = [damagedReceipt(LOST_IDS, untilMs)];
+    lane.kept = [damagedReceipt(LOST_IDS, untilMs)];
   }
 
   #noteDamage(lane: Lane): void {

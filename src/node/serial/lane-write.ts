@@ -1,4 +1,3 @@
-import { isAvailable } from '../../core/features.js';
 import type { OpenProposal, Proposal, Receipt, Vote } from '../../core/serial/serial-messages.js';
 import {
   encodeHead,
@@ -73,7 +72,7 @@ export class LaneWrite implements SystemWrite {
     }));
     const mayKeep = ({ id }: Receipt): boolean =>
       isUserId(id) || timeOfId(id) <= vote.version.ms + SERIAL_LIMITS.keptLeadMs;
-    const keepsReceipts = !this.#isRewritten && receipts.every(mayKeep) && this.#isUpgraded();
+    const keepsReceipts = !this.#isRewritten && receipts.every(mayKeep);
     const { ballot, version } = vote;
     this.#putHead({ ballot, version, receipts, written, keepsReceipts, ledger });
   }
@@ -100,11 +99,11 @@ export class LaneWrite implements SystemWrite {
     const value = encodeOpen(key, open);
     this.operations.push({ type: 'put', key, value });
     const checksum = readU32be(value, value.length - 4);
-    const offsets = this.#isUpgraded() ? recordOffsets(open.proposal, value) : undefined;
+    const offsets = recordOffsets(open.proposal, value);
     this.#openRecords = records.map(({ dataKey, record }, at) => ({
       dataKey,
       record,
-      within: offsets && { key, checksum, offset: offsets[at]! },
+      within: { key, checksum, offset: offsets[at]! },
     }));
   }
 
@@ -112,10 +111,6 @@ export class LaneWrite implements SystemWrite {
   applied(): void {
     this.#lane.kept = this.#kept;
     if (this.#openRecords !== undefined) this.#lane.openRecords = this.#openRecords;
-  }
-
-  #isUpgraded(): boolean {
-    return isAvailable(this.#parts.settings(), 'oneRound');
   }
 
   #putHead(head: Head): void {

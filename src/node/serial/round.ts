@@ -1,5 +1,4 @@
 import { KvError } from '../../core/errors.js';
-import { isAvailable } from '../../core/features.js';
 import { LIMITS } from '../../core/limits.js';
 import type { DataReply } from '../../core/messages.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
@@ -193,7 +192,7 @@ export class Round implements BallotVoters {
    * but would wait for two syncs in a row.
    */
   suitsOffer(): boolean {
-    const { router, metadata, clock } = this.context;
+    const { router, clock } = this.context;
     const { plan, requirement } = this.voters;
     const { members, needed } = requirement.groups[0]!;
     const nowMs = clock.monotonicMs();
@@ -205,8 +204,7 @@ export class Round implements BallotVoters {
       needed === 2 &&
       this.order.length === 3 &&
       plan.replicas[this.order[0]!]!.nodeId === router.ownId &&
-      this.order.every(isQuick) &&
-      isAvailable(metadata.current()?.metadata.settings ?? DEFAULT_SETTINGS, 'oneRound')
+      this.order.every(isQuick)
     );
   }
 
