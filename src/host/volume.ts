@@ -1,7 +1,5 @@
-import { execFile } from 'node:child_process';
-import { stat, statfs, unlink, writeFile } from 'node:fs/promises';
+import { statfs, unlink, writeFile } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import { promisify } from 'node:util';
 import { errorCode } from '../stdx/as-error.js';
 
 /** The size of a file system, and the part that an unprivileged process may still use. */
@@ -10,30 +8,16 @@ export interface Volume {
   readonly freeBytes: number;
 }
 
-/** What `statfs` reports. Only the newest releases of Node.js have `frsize`. */
-interface Blocks {
-  readonly bsize: number;
-  readonly frsize?: number | undefined;
-  readonly blocks: number;
-  readonly bavail: number;
-}
-
-/** No file system uses a transfer size this small with another unit. */
-const PAGE_BYTES = 4096;
 const MIN_INODES = 16;
-const STAT_TIMEOUT_MS = 5_000;
 
-/** The unit of each device that needed asking. It never changes while the device is mounted. */
-const units = new Map<number, Promise<number | undefined>>();
-
-/** Measures the file system of a path. */
+/**
+ * Measures the file system of a path. Its counts are of fragments. `bsize` is only the preferred
+ * transfer size, which virtiofs reports 256 times larger.
+ */
 export async function volumeOf(path: string, counts = statfs(path)): Promise<Volume> {
-  return await sizesOf(await counts, async () => {
-    const { dev } = await stat(path);
-    const unit = units.get(dev) ?? statFragmentSize(path);
-    units.set(dev, unit);
-    return await unit;
-  });
+  const { bsize, frsize, blocks, bavail } = await counts;
+  const unit = frsize || bsize;
+  return { totalBytes: blocks * unit, freeBytes: bavail * unit };
 }
 
 /** Measures the file system on which a path is or would be created. Undefined if that fails. */
@@ -44,31 +28,6 @@ export async function volumeFor(path: string): Promise<Volume | undefined> {
     const isMissing = errorCode(error) === 'ENOENT';
     return isMissing && parent !== absolute ? volumeFor(parent) : undefined;
   });
-}
-
-/**
- * Converts block counts to bytes. They count fragments, but on Linux `bsize` is the preferred
- * transfer size, which virtiofs reports 256 times larger. Elsewhere the two are the same.
- */
-export async function sizesOf(
-  { bsize, frsize, blocks, bavail }: Blocks,
-  fetchUnit: () => Promise<number | undefined>,
-): Promise<Volume> {
-  const isUncertain = !frsize && bsize > PAGE_BYTES;
-  const unit = (isUncertain ? await fetchUnit() : frsize) || bsize;
-  return { totalBytes: blocks * unit, freeBytes: bavail * unit };
-}
-
-/** Asks `stat` of coreutils or BusyBox. Undefined if neither is there. */
-export async function statFragmentSize(path: string): Promise<number | undefined> {
-  if (process.platform !== 'linux') return undefined;
-  const pending = promisify(execFile)('stat', ['-f', '-c', '%S', resolve(path)], {
-    timeout: STAT_TIMEOUT_MS,
-  });
-  return await pending.then(
-    ({ stdout }) => (/^[1-9]\d*\n$/.test(stdout) ? Number(stdout) : undefined),
-    () => undefined,
-  );
 }
 
 /** Whether a directory's file system has too few inodes for a store to work. False if unknown. */
