@@ -80,11 +80,17 @@ const builtins = {
   },
 };
 
+/** npm only warns about `engines`, and an older Node.js would fail in the middle of some call. */
+const NEEDS_NODE_26 = `"use strict";
+if (!Map.prototype.getOrInsert)
+  throw new Error('kv-client needs Node.js 26 or newer, but this is ' + process.versions.node);`;
+
 const { metafile } = await build({
   absWorkingDir: root,
   entryPoints: [`src/${entry}.ts`],
   outfile,
   bundle: true,
+  banner: { js: NEEDS_NODE_26 },
   inject: ['real-globals'],
   plugins: [realGlobals, clientOnly, builtins],
   format: 'cjs',

@@ -80,8 +80,7 @@ function manifest() {
     main: main.default,
     types: main.types,
     exports: { '.': main, './package.json': './package.json' },
-    // kv's dependencies need more. The bundle needs `process.getBuiltinModule`.
-    engines: { node: '^20.19.0 || >=22.3.0' },
+    engines: kv.engines,
   };
 }
 

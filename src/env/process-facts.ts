@@ -1,7 +1,7 @@
 /** Process information for diagnostics. */
 export interface ProcessFacts {
   readonly pid: number;
-  /** Version of Node.js, such as `20.20.2`. */
+  /** Version of Node.js, such as `26.15.1`. */
   readonly nodeVersion: string;
   /** Version of kv. */
   readonly release: string;

@@ -58,7 +58,7 @@ export function startTls(socket: Socket, { tls, host }: SecureDial): TLSSocket {
   });
 }
 
-/** Replaces the host check of Node.js, which matches no IPv6 address in 22.23 and 24.17. */
+/** Replaces the host check of Node.js, which matches no IPv6 address in some releases, such as 26.4. */
 function checkAddress(host: string, { raw }: PeerCertificate): Error | undefined {
   // Given DER, the parser would prefer any PEM text inside it.
   const lines = Buffer.from(raw)

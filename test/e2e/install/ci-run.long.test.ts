@@ -28,8 +28,7 @@ function project(): {
   write('.ci/run', readFileSync(join(ROOT, '.ci/run'), 'utf8'));
   write('.gitignore', '/.cache/\n');
   write('../shared/compat/all.mjs', '');
-  for (const path of ['../bin/npm', '../bin/npx', '../bin/node', '.cache/node20/bin/node'])
-    write(path, TOOL);
+  for (const path of ['../bin/npm', '../bin/npx', '../bin/node']) write(path, TOOL);
   for (const name of ['deploy', 'redis', 's3'])
     write(`scripts/install/install-${name}-tools.sh`, TOOL);
   const env = { HOME: home, PATH: `${home}/bin:${process.env['PATH'] ?? ''}` };
@@ -51,12 +50,11 @@ const stepsOf = ({ stdout }: { stdout: string }): string[] =>
 
 const firstLine = ({ stdout }: { stdout: string }): string => stdout.split('\n')[0]!;
 
-it('passes in a row run each share of the plan once, and the client on Node.js 20 each time', () => {
+it('passes in a row run each share of the plan once', () => {
   const { run } = project();
   const shares = Array.from({ length: SHARES }, (_, i) => i + 1);
   const runs = shares.map(() => run());
   expect(runs.map((one) => Number(firstLine(one).at(-1))).sort((a, b) => a - b)).toEqual(shares);
-  expect(runs.filter(({ stdout }) => stdout.includes('[node-20]'))).toHaveLength(SHARES);
   expect(run([String(SHARES + 1)]).status).toBe(2);
 });
 

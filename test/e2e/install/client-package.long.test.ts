@@ -18,9 +18,6 @@ const CREATIONS = (
   ) ?? []
 ).map((line) => line.split(' '));
 
-/** The library supports older releases of Node.js than the server does. `.ci/run` names the oldest. */
-const PROGRAM_NODE = process.env['KV_TEST_PROGRAM_NODE'] ?? process.execPath;
-
 /** Its folder is the project. It lies outside the checkout, so it finds none of kv's dependencies. */
 let stage: Stage;
 let address: string;
@@ -41,8 +38,7 @@ const read = (path: string): string =>
   readFileSync(inProject(`node_modules/kv-client/${path}`), 'utf8');
 
 async function outputOf(script: string, ...args: readonly string[]): Promise<string> {
-  const node = script.startsWith(ROOT) ? process.execPath : PROGRAM_NODE;
-  const end = await finish(stage, [node, script, ...args], { KV_ENDPOINTS: address });
+  const end = await finish(stage, [process.execPath, script, ...args], { KV_ENDPOINTS: address });
   expect(end).toMatchObject({ code: 0, stderr: '' });
   return end.stdout;
 }

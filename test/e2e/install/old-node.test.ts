@@ -23,3 +23,10 @@ it.each(['version', 'put --help', 'node start --no-such-flag'])(
     });
   },
 );
+
+it('refuses to load the library without the built-ins of Node.js 26', () => {
+  const program = "delete Map.prototype.getOrInsert; require('./dist/commonjs/library.cjs')";
+  expect(onOldNode('-e', program).stderr).toContain(
+    'Error: kv-client needs Node.js 26 or newer, but this is 24.16.0\n',
+  );
+});

@@ -10,7 +10,7 @@ const start = [process.pid, process.execArgv.includes('--single-threaded-gc')];
 require('node:fs').appendFileSync(${JSON.stringify(file)}, start + '\\n');`;
 
 it.each([
-  [1, 'execve' in process ? [false, true] : [false]],
+  [1, [false, true]],
   [2, [false]],
 ])(
   'a node with %i cores keeps its process id, and has V8 collect alone: %j',

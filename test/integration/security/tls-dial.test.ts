@@ -142,7 +142,7 @@ describe('a client that dials with TLS', () => {
     ['fd00::12', 'ERR_TLS_CERT_ALTNAME_INVALID'],
     ['10.0.0.12', 'ERR_TLS_CERT_ALTNAME_INVALID'],
   ])('checks the address %s without the help of Node.js', async (host, code) => {
-    // Node.js 22.23 and 24.17 match no IPv6 address.
+    // Node.js 26.4 matches no IPv6 address.
     vi.spyOn(tls, 'checkServerIdentity').mockReturnValue(new Error('no DNS name'));
     const hosts = ['fd00::11', 'fe80::11', '10.0.0.11'];
     const node = await serve(createSecureServer(await authority.node('n1', { hosts })));
