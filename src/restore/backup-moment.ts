@@ -1,6 +1,7 @@
 import type { OnProgress } from '../core/backup/snapshot.js';
 import { badUsage, type KvError } from '../core/errors.js';
 import type { Namespace } from '../core/metadata/cluster-metadata.js';
+import { shellQuote } from '../stdx/shell-words.js';
 import { namesText } from '../stdx/wording.js';
 import {
   versionTimeOf,
@@ -32,8 +33,8 @@ interface MomentOptions {
   readonly atMs: number;
   readonly runner: TaskRunner;
   readonly onProgress: OnProgress;
-  /** Advice for a moment that is refused. */
-  readonly hints: readonly string[];
+  /** The directory of the backups, for advice. */
+  readonly dir: string;
   readonly timeText: (ms: number) => string;
 }
 
@@ -51,8 +52,8 @@ export async function logsAt(
 ): Promise<Pick<ReadParts, 'backup' | 'atMs' | 'crossesPlan'>> {
   const { series, backup, atMs: wallMs, runner } = options;
   const crossesPlan = wallMs < sameRingSinceMs(series, backup);
-  if (wallMs > backup.upToMs || (crossesPlan && neededNodes(spanOf(options, wallMs)).length > 0))
-    throw await refusal(options);
+  if (wallMs > backup.upToMs) throw tooLate(options);
+  if (crossesPlan && neededNodes(spanOf(options, wallMs)).length > 0) throw await refusal(options);
   const times = await runner.runAllTasks({
     name: 'moment',
     tasks: Math.min(DATING_LOGS, backup.logs.length),
@@ -145,8 +146,22 @@ function isSpan([fromMs, toMs]: Span): boolean {
   return fromMs <= toMs && Number.isFinite(fromMs);
 }
 
+/** Refuses a moment after the backup. */
+function tooLate({ series, backup, atMs, dir, timeText }: MomentOptions): KvError {
+  const problem = `--at: backup ${backup.id} was taken before ${timeText(atMs)}, at ${timeText(backup.upToMs)}`;
+  const list = `kv backup list ${shellQuote(dir)}`;
+  if (series.some(({ upToMs }) => upToMs >= atMs))
+    return badUsage(`${problem}: leave out --backup, or choose a later one`, { hints: [list] });
+  return badUsage(
+    `${problem}: if that moment has passed, make a backup now, and repeat this command`,
+    {
+      hints: [`kv backup create ${shellQuote(dir)}`, list],
+    },
+  );
+}
+
 async function refusal(options: MomentOptions, advice = ''): Promise<KvError> {
-  const { series, backup, atMs, hints, timeText: text } = options;
+  const { series, backup, atMs, dir, timeText: text } = options;
   const index = series.indexOf(backup);
   const first = Math.max(0, index - NEARBY_BACKUPS);
   const spans: Span[] = [];
@@ -154,18 +169,16 @@ async function refusal(options: MomentOptions, advice = ''): Promise<KvError> {
     spans.push(...(await spansOf({ ...options, backup: nearby }, series[first - 1]?.upToMs ?? 0)));
   const windows = joinedSpans(spans);
   const listed = windows.map((window) => [...new Set(window)].map(text).join(' to ')).join(', ');
-  const problem = atMs > backup.upToMs ? 'was taken before' : 'does not hold the full history of';
   return badUsage(
-    `--at: backup ${backup.id} ${problem} ${text(atMs)}${ringCause(options)}; the nearest backups cover ${listed}${advice}`,
-    { hints },
+    `--at: backup ${backup.id} does not hold the full history of ${text(atMs)}${ringCause(options)}; the nearest backups cover ${listed}${advice}`,
+    { hints: [`kv backup list ${shellQuote(dir)}`] },
   );
 }
 
 /** Names the ring change between a refused moment and its backup, if there was one. */
 function ringCause(options: MomentOptions): string {
-  const { backup, atMs } = options;
-  const span = spanOf(options, atMs);
-  const change = atMs > backup.upToMs ? undefined : ringChangeText(span);
+  const span = spanOf(options, options.atMs);
+  const change = ringChangeText(span);
   if (change === undefined) return '';
   const needed = neededNodes(span);
   const lack = needed.length === 0 ? '' : `, and the backup lacks the log of ${namesText(needed)}`;

@@ -1,3 +1,4 @@
+import type { KeySelector } from '../core/backup/key-selection.js';
 import { encodeRestoredId } from '../core/backup/restored-id.js';
 import { KvError } from '../core/errors.js';
 import { FieldWriter } from '../core/fields.js';
@@ -78,7 +79,7 @@ interface LogReaderParts {
   readonly namespaces: ReadonlySet<number>;
   /** The namespaces whose large records are sorted too. */
   readonly inlined: ReadonlySet<number>;
-  readonly selects?: ((key: Uint8Array) => boolean) | undefined;
+  readonly selector?: KeySelector | undefined;
   readonly cut: LogCut;
   readonly pieces: number;
 }
@@ -316,7 +317,6 @@ export class LogReader {
   }
 
   #emitId({ namespace, token, partition, id }: StateKey, event: KeyEvent): void {
-    if (this.#parts.selects?.(partition) === false) return;
     const subject = { namespace, token, key: new FieldWriter().bytes(partition).raw(id).copy() };
     const key = encodeSubject(subject, 'id', this.#parts.pieces);
     this.#parts.sort.add({ key, value: encodeKeyEvent(event) });
@@ -372,7 +372,7 @@ export class LogReader {
 
   #emit(dataKey: Uint8Array, event: KeyEvent): void {
     const subject = decodeDataKey(dataKey);
-    if (this.#parts.selects?.(subject.key) === false) return;
+    if (this.#parts.selector?.selects(subject.key) === false) return;
     const key = encodeSubject(subject, 'key', this.#parts.pieces);
     this.#parts.sort.add({ key, value: encodeKeyEvent(event) });
   }

@@ -51,8 +51,13 @@ interface MergeOptions extends ReadParts {
   readonly nowMs: number;
 }
 
-/** The counts of a namespace, and its first unreadable keys in hex. */
-type Tally = Record<keyof KeyCounts, number> & { readonly unreadableKeys: string[] };
+/** What the merge has found in a namespace. */
+interface Tally extends Record<keyof KeyCounts, number> {
+  /** The first few, in hex. */
+  readonly unreadableKeys: string[];
+  /** The numbers of the selector's flags that some key matches. */
+  readonly matched: Record<number, true>;
+}
 
 const UNREADABLE_KEYS_KEPT = 100;
 const NO_KEY = new Uint8Array(0);
@@ -92,7 +97,9 @@ export async function mergeLogs(parts: MergeOptions): Promise<Snapshot> {
   });
   const total = (size: 'count' | 'bytes'): number =>
     backup.logs.reduce((sum, log) => sum + log[size], 0);
+  const isUnmatched = (flag: number): boolean => whole.every(({ matched }) => !matched[flag]);
   return {
+    unmatched: options.selector?.flags.filter((_, flag) => isUnmatched(flag)) ?? [],
     files: { nodes: backup.logs.length, segments: total('count'), bytes: total('bytes') },
     namespaces: namespaces.map((namespace, at) => ({
       namespace,
@@ -127,6 +134,7 @@ function sumOf(lists: readonly (readonly Tally[])[], namespaces: readonly Namesp
       expired: sum('expired'),
       unreadable: sum('unreadable'),
       unreadableKeys: tallies.flatMap((one) => one.unreadableKeys).slice(0, UNREADABLE_KEYS_KEPT),
+      matched: Object.fromEntries(tallies.flatMap((one) => Object.entries(one.matched))),
     };
   });
 }
@@ -373,15 +381,22 @@ class LogMerge {
     if (merge.isUnreadable()) {
       tally.unreadable += 1;
       if (tally.unreadable <= UNREADABLE_KEYS_KEPT) tally.unreadableKeys.push(toHex(subject.key));
+      this.#noteMatches(subject, tally);
       return undefined;
     }
     const kept =
       this.#options.namespaces[section]!.mode === 'siblings'
         ? await this.#unionOf(encodeDataKey(subject), merge)
         : this.#winnerOf(merge);
+    // An expired key counts too, so that time does not turn a resumed restore into a refusal.
+    if (kept !== undefined) this.#noteMatches(subject, tally);
     if (kept !== 'expired') return kept;
     tally.expired += 1;
     return undefined;
+  }
+
+  #noteMatches({ key }: Subject, { matched }: Tally): void {
+    for (const flag of this.#options.selector?.flagsOf(key) ?? []) matched[flag] = true;
   }
 
   #winnerOf(merge: KeyMerge): KeyEvent | 'expired' | undefined {

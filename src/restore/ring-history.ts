@@ -1,6 +1,7 @@
 import { LIMITS } from '../core/limits.js';
 import type { ClusterMetadata, Namespace, NodeId } from '../core/metadata/cluster-metadata.js';
 import { describePlanned } from '../core/rebalance/describe-plan.js';
+import { stateAfter } from '../core/rebalance/planned-state.js';
 import { namesText } from '../stdx/wording.js';
 import { BackupOwners, type BackupRing } from './backup-owners.js';
 import { withoutPlan } from './by-node/restored-cluster.js';
@@ -60,21 +61,32 @@ export interface RingSpan {
 
 /** Returns the nodes without whose logs a backup may lack writes of an earlier ring. */
 export function neededNodes({ backup, earlier, namespaces }: RingSpan): readonly string[] {
-  const before = earlier?.metadata;
+  const before = earlier && ringAfter(earlier.metadata);
   const gone = before?.members.filter(({ state }) => state === 'removed') ?? [];
   const known = new Set([...gone, ...backup.logs].map(({ nodeId }) => nodeId));
   const missing = backup.metadata.members.filter(
     ({ nodeId }) => !known.has(nodeId) && !isWaiting(backup, nodeId),
   );
   const names = missing.map(({ name }) => name);
-  // No backup describes the ring between two plans.
-  if (names.length === 0 || !before?.opened || plansSince(backup.metadata, before).length > 1)
+  if (names.length === 0 || !before?.opened) return names;
+  const { ended = [], plan } = backup.metadata;
+  const movedId = before.plan === undefined ? earlier?.metadata.plan?.id : undefined;
+  // No backup describes the ring between two plans that have both ended since.
+  if (ended.filter(({ id, epoch }) => epoch > before.epoch && id !== movedId).length > 1)
     return names;
-  const owners = new BackupOwners({ ...backup, metadata: withoutPlan(before) });
-  const isCovered = namespaces.every(
-    (one) => owners.uncoveredShare(before.namespaces.find(({ id }) => id === one.id) ?? one) === 0,
-  );
-  return isCovered ? [] : names;
+  const isCovered = (ring: ClusterMetadata): boolean => {
+    const owners = new BackupOwners({ ...backup, metadata: withoutPlan(ring) });
+    return namespaces.every(
+      (one) => owners.uncoveredShare(ring.namespaces.find(({ id }) => id === one.id) ?? one) === 0,
+    );
+  };
+  return isCovered(before) && (plan === undefined || isCovered(backup.metadata)) ? [] : names;
+}
+
+/** Returns the metadata for the moments after a backup. A plan that has moved all data counts as done. */
+function ringAfter(metadata: ClusterMetadata): ClusterMetadata {
+  const { plan, ...rest } = metadata;
+  return plan?.step === 'read-new' ? stateAfter(rest, plan.changes) : metadata;
 }
 
 /** Names the plans since the earlier backup, or returns undefined if there were none. */

@@ -1,3 +1,4 @@
+import type { KeySelector } from '../core/backup/key-selection.js';
 import type { OnProgress } from '../core/backup/snapshot.js';
 import type { Namespace } from '../core/metadata/cluster-metadata.js';
 import { framesOf, type BackupLogs, type SegmentName } from './backup-log.js';
@@ -14,8 +15,8 @@ export interface ReadParts {
   readonly atMs?: number | undefined;
   /** Other nodes than the backup's owners may have owned a key at that moment. */
   readonly crossesPlan?: boolean | undefined;
-  /** Tests the keys to restore, and the partitions whose ids to restore. Undefined for all. */
-  readonly selects?: ((key: Uint8Array) => boolean) | undefined;
+  /** Undefined for all keys. It does not limit the ids, which hold in the whole namespace. */
+  readonly selector?: KeySelector | undefined;
   /** The number of tasks in each stage, and of token ranges. */
   readonly pieces: number;
   readonly folder: WorkFolder;
@@ -94,7 +95,7 @@ async function* segmentsOf(
 }
 
 async function sortSegments(parts: ReadParts, task: number): Promise<SortedLogs> {
-  const { backup, selects, pieces, folder, runner, onProgress } = parts;
+  const { backup, selector, pieces, folder, runner, onProgress } = parts;
   const cut = cutOf(parts);
   const namespaces = new Set(parts.namespaces.map(({ id }) => id));
   // The merge needs every replica's siblings, in the order of the keys.
@@ -108,7 +109,7 @@ async function sortSegments(parts: ReadParts, task: number): Promise<SortedLogs>
   const notes: LogNotes[] = [];
   for await (const { source, segments } of segmentsOf(parts, task)) {
     const log = backup.logs[source]!;
-    const logReader = new LogReader({ source, sort, namespaces, inlined, selects, cut, pieces });
+    const logReader = new LogReader({ source, sort, namespaces, inlined, selector, cut, pieces });
     for (const segment of segments) {
       for await (const { frame, reader } of framesOf(log, segment)) {
         await logReader.add(frame, reader, segment);

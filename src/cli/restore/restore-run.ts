@@ -22,7 +22,7 @@ import type { NamespaceView } from '../../core/views/namespace-views.js';
 import { type NamespaceChange } from '../../core/views/namespace-views.js';
 import { pause } from '../../env/pause.js';
 import { formatDuration } from '../../stdx/duration.js';
-import { countOf } from '../../stdx/wording.js';
+import { countOf, namesText } from '../../stdx/wording.js';
 import { describedEndpoint } from '../member-endpoint.js';
 import type { Warning } from '../output/envelope.js';
 import { RestoreReporter } from './restore-reporter.js';
@@ -438,13 +438,24 @@ function refusalOfOccupied(target: string, { source, as }: RestoreOptions): KvEr
   );
 }
 
-/** An empty result is most likely a typing mistake. @throws KvError KV_USAGE */
-function refuseNoKeys({ namespaces }: Snapshot, { id, atMs, selection }: RestoreSource): void {
-  const isEmpty = namespaces.every(({ whole }) => whole.keys + whole.unreadable === 0);
-  if (selection === undefined || !isEmpty) return;
-  throw badUsage(
-    `backup ${id} has no unexpired key with that --prefix or --tag at ${new Date(atMs).toISOString()}: check them, -n and --at`,
-  );
+/**
+ * A prefix or tag without a key is most likely a typing mistake. The rest of the selection could then
+ * hold only one side of a transfer. @throws KvError KV_USAGE
+ */
+function refuseNoKeys(
+  { namespaces, unmatched }: Snapshot,
+  { id, atMs, selection }: RestoreSource,
+): void {
+  if (selection === undefined) return;
+  const time = new Date(atMs).toISOString();
+  if (namespaces.every(({ whole }) => whole.keys + whole.unreadable === 0))
+    throw badUsage(
+      `backup ${id} has no unexpired key with that --prefix or --tag at ${time}: check them, -n and --at`,
+    );
+  if (unmatched.length > 0)
+    throw badUsage(
+      `backup ${id} has no key with ${namesText(unmatched, { separator: ' or ' })} at ${time}: correct that, or leave it out`,
+    );
 }
 
 function recordOf(state: RestoreState): RestoreChange | undefined {

@@ -72,7 +72,10 @@ export interface BackupSummary {
   readonly namespaces: readonly string[];
   readonly parts: readonly PartSummary[];
   readonly absent: readonly AbsentNode[];
-  /** Every part was sealed under this placement. It has the users only if it is encrypted or on request. */
+  /**
+   * Every part was sealed under this placement. It has the users only if it is encrypted or on
+   * request, and the schedule only if that keeps a history.
+   */
   readonly metadata: ClusterMetadata;
 }
 

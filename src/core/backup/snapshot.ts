@@ -67,6 +67,8 @@ export interface Snapshot {
   /** The files that hold this moment. The workers together have verified all of them. */
   readonly files: { readonly nodes: number; readonly segments: number; readonly bytes: number };
   readonly namespaces: readonly NamespaceSnapshot[];
+  /** The flags of a partial restore that select no key, such as `--tag "ann"`. */
+  readonly unmatched: readonly string[];
   /** The number of values that fail their checksum, for each node that has any. */
   readonly corrupt: readonly { readonly node: string; readonly values: number }[];
   /**

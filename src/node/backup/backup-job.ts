@@ -2,6 +2,7 @@ import type { BackupSpec } from '../../core/backup/backup-spec.js';
 import type { BackupJobView } from '../../core/backup/backup-views.js';
 import { coverageProblem } from '../../core/backup/coverage.js';
 import { encodeManifest, type AbsentNode, type BackupSummary } from '../../core/backup/manifest.js';
+import { departureProblem } from '../../core/backup/plan-backups.js';
 import { KvError } from '../../core/errors.js';
 import { isAvailable } from '../../core/features.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
@@ -249,7 +250,9 @@ export class BackupJob {
     // An open cluster records its stage too, so that a restore can tell it from an unknown one.
     const { stage, revocations } = securityOf(rest);
     const security = hasUsers ? securityOf(rest) : { ...securityOf(undefined), stage, revocations };
-    const metadata = { ...rest, security };
+    // The schedule tells `kv backup delete` which backups the history needs.
+    const hasHistory = backup?.schedule.historyMs !== undefined;
+    const metadata = { ...rest, security, ...(hasHistory && { backup }) };
     this.#view = view;
     const hasCut = isAvailable(metadata.settings, 'transactions');
     const isCut = hasCut && this.#namespaces.some(({ mode }) => mode === 'serial');
@@ -483,7 +486,9 @@ export class BackupJob {
     const metadata = this.#summary?.metadata;
     if (metadata !== undefined) this.#view ??= clusterViewOf(metadata);
     assert(this.#view !== undefined, 'a backup has a view or a summary');
-    return coverageProblem(this.#view, this.#namespaces, absent);
+    const problem = coverageProblem(this.#view, this.#namespaces, absent);
+    if (problem !== undefined || !this.#job.from.isScheduled) return problem;
+    return departureProblem(this.#view, this.#namespaces, absent);
   }
 
   /**

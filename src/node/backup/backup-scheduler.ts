@@ -1,5 +1,10 @@
 import type { BackupSpec } from '../../core/backup/backup-spec.js';
 import {
+  backupsOfPlans,
+  departureBackupMs,
+  unsavedPlanMs,
+} from '../../core/backup/plan-backups.js';
+import {
   dueAfter,
   HISTORY_SLACK_MS,
   nextAttemptMs,
@@ -8,7 +13,7 @@ import {
 } from '../../core/backup/schedule.js';
 import type { KvError } from '../../core/errors.js';
 import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
-import { entryAt, type MetadataLog } from '../../core/metadata/metadata-log.js';
+import type { MetadataLog } from '../../core/metadata/metadata-log.js';
 import type { BackupFiles } from '../../env/backup-files.js';
 import type { NodeEnv } from '../../env/env.js';
 import { asError } from '../../stdx/as-error.js';
@@ -116,7 +121,8 @@ export class BackupScheduler {
     const { clock, ownId } = this.#env;
     const turn = voters.filter((nodeId) => this.#isAlive(nodeId)).indexOf(ownId);
     if (backup === undefined || backup.running !== undefined || turn < 0) return false;
-    const dueMs = Math.min(backup.dueMs, unsavedPlanMs(this.#env.metadataLog()));
+    const log = this.#env.metadataLog();
+    const dueMs = departureBackupMs(log) ?? Math.min(backup.dueMs, unsavedPlanMs(log));
     const waitMs = nextAttemptMs({ ...backup, dueMs }) + turn * TURN_MS - clock.wallMs();
     // A wait of more than two intervals means that the clock was set back, so the run is due now.
     return waitMs <= 0 || waitMs > 2 * backup.schedule.everyMs;
@@ -165,13 +171,11 @@ export class BackupScheduler {
     const dueMs = dueAfter(schedule, clock.wallMs());
     const state = await this.#end(id, { kind: 'finish-backup', last, dueMs });
     if (state?.last?.id === id) {
-      // The backups that follow plans must not shorten the time that the others cover.
+      // The backups that plans add must not shorten the time that the others cover.
       const { keep, everyMs, historyMs } = state.schedule;
-      const extra = planEnds(this.#env.metadataLog()).filter(
-        ({ atMs }) => atMs > upToMs - keep * everyMs,
-      );
+      const extra = backupsOfPlans(this.#env.metadataLog(), upToMs - keep * everyMs);
       const sinceMs = historyMs && Math.max(0, Math.floor(upToMs) - historyMs - HISTORY_SLACK_MS);
-      await job.prune({ keep: keep + extra.length, kept: state.kept, sinceMs });
+      await job.prune({ keep: keep + extra, kept: state.kept, sinceMs });
     }
   }
 
@@ -188,24 +192,4 @@ export class BackupScheduler {
     );
     return view.metadata.backup;
   }
-}
-
-/** The ends of the latest plans, as far as the log still dates them. */
-function planEnds(log: MetadataLog): readonly { readonly epoch: number; readonly atMs: number }[] {
-  return (log.state?.ended ?? []).flatMap(({ epoch }) => {
-    const atMs = entryAt(log, epoch)?.atMs;
-    return atMs === undefined ? [] : { epoch, atMs };
-  });
-}
-
-/** When the last plan ended, if no scheduled backup since then has succeeded. Otherwise Infinity. */
-function unsavedPlanMs(log: MetadataLog): number {
-  const end = planEnds(log).at(-1);
-  if (end === undefined) return Infinity;
-  const lastId = log.state?.backup?.last?.id;
-  const isSaved = log.entries.some(
-    ({ epoch, change }) =>
-      epoch > end.epoch && change.kind === 'begin-backup' && change.id === lastId,
-  );
-  return isSaved ? Infinity : end.atMs;
 }

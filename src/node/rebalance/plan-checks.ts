@@ -1,4 +1,5 @@
 import { coverageProblem } from '../../core/backup/coverage.js';
+import { leaversWithHistory } from '../../core/backup/plan-backups.js';
 import type { ClusterMetadata, Member, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { clusterViewOf, type ClusterView } from '../../core/metadata/cluster-view.js';
 import { memberOf } from '../../core/metadata/member-of.js';
@@ -8,7 +9,7 @@ import { forgottenBy, forgottenIn } from '../../core/rebalance/forgotten.js';
 import { adaptChanges } from '../../core/rebalance/later-changes.js';
 import { departingIn } from '../../core/rebalance/plan-entries.js';
 import { stateAfter } from '../../core/rebalance/planned-state.js';
-import type { PlannedChange } from '../../core/rebalance/topology-plan.js';
+import { isUrgent, type PlannedChange } from '../../core/rebalance/topology-plan.js';
 import type { PlanCheck } from '../../core/rebalance/topology-views.js';
 import { livenessIn } from '../../core/views/node-views.js';
 import type { Steps } from '../../stdx/steps.js';
@@ -32,6 +33,7 @@ export function* checksOf(plan: CheckedPlan, inputs: PlanInputs): Steps<readonly
     ...leaverChecks(plan, inputs),
     ...maintenanceChecks(plan),
     ...keptDeadChecks(plan, inputs),
+    ...backupChecks(plan),
     ...historyChecks(plan),
     yield* quorumCheck(plan, moves, inputs),
     yield* upCheck(plan, inputs),
@@ -146,18 +148,29 @@ function maintenanceChecks({ view, changes }: CheckedPlan): readonly PlanCheck[]
     });
 }
 
-/** Warns if the next backup will lack every log that has some quorum writes since the last one. */
+/** Says that the plan waits for a backup, and warns if backups are failing. */
+function backupChecks({ view: { metadata }, changes }: CheckedPlan): readonly PlanCheck[] {
+  const names = namesText(leaversWithHistory(metadata, changes).map(({ name }) => name));
+  if (names === '') return [];
+  const message = `a backup saves the history of ${names} before the plan ends`;
+  const problem = metadata.backup?.failure?.problem;
+  if (problem === undefined) return [{ name: 'nodes', passed: true, message }];
+  return [warning(`${message}, so it will wait until backups work again: ${problem}`)];
+}
+
+/** Warns if only dead nodes have the history of some quorum writes since the last backup. */
 function historyChecks({ view, changes }: CheckedPlan): readonly PlanCheck[] {
   const { backup, namespaces } = view.metadata;
   if (backup?.schedule.historyMs === undefined) return [];
   const { namespaces: named } = backup.schedule.order;
   const saved = namespaces.filter(({ name }) => named.length === 0 || named.includes(name));
-  const gone = [...departingIn(changes)].map((nodeId) => ({ nodeId, name: '', reason: '' }));
-  if (coverageProblem(view, saved, gone) === undefined) return [];
-  const names = namesText(gone.map(({ nodeId }) => nameIn(view, nodeId)));
+  const deadIds = [...departingIn(changes.filter(isUrgent))];
+  const dead = deadIds.map((nodeId) => ({ nodeId, name: '', reason: '' }));
+  if (coverageProblem(view, saved, dead) === undefined) return [];
+  const names = namesText(deadIds.map((nodeId) => nameIn(view, nodeId)));
   return [
     warning(
-      `without the log of ${names}, the history will have a gap from the last backup until this plan has ended: back up first, and let as few nodes leave at a time as you can`,
+      `without the log of ${names}, the history will have a gap from the last backup until this plan has ended`,
     ),
   ];
 }

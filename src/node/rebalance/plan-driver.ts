@@ -1,8 +1,10 @@
+import { departureBackupMs, leaversWithHistory } from '../../core/backup/plan-backups.js';
 import { KvError } from '../../core/errors.js';
 import { awaitedHandovers } from '../../core/feed/feed-state.js';
 import { LIMITS } from '../../core/limits.js';
 import type { ChangeOf, MetadataChange, NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
+import type { MetadataLog } from '../../core/metadata/metadata-log.js';
 import { isFenced } from '../../core/rebalance/fencing.js';
 import { forgottenBy, forgottenMembers } from '../../core/rebalance/forgotten.js';
 import { movingRanges } from '../../core/rebalance/owner-ranges.js';
@@ -41,6 +43,7 @@ export interface PlanDriverParts extends ContextParts<
   /** The newest epoch that a node is known to have applied. */
   readonly epochOf: (nodeId: NodeId) => number;
   readonly fetch: FetchReports;
+  readonly metadataLog: () => MetadataLog;
   /**
    * Whether this node has finished the driver's share of the current step. With `absent`, whether
    * it has also done the share of that absent node.
@@ -273,9 +276,22 @@ export class PlanDriver {
       this.#waitsFor = 'the owners to apply the step';
       return false;
     }
-    const held = await this.#findWaitForLeavers(view);
+    const held = this.#findWaitForBackup(view) ?? (await this.#findWaitForLeavers(view));
     this.#waitsFor = held ?? '';
     return held === undefined;
+  }
+
+  /** Holds the leaving nodes back until a backup has their part of the history. */
+  #findWaitForBackup({ metadata }: ClusterView): string | undefined {
+    if (departureBackupMs(this.#parts.metadataLog()) === undefined) return undefined;
+    const names = namesText(leaversWithHistory(metadata).map(({ name }) => name));
+    const awaited = `a backup of the history of ${names}`;
+    const { failure, running } = metadata.backup ?? {};
+    if (failure !== undefined)
+      return `${awaited}, but the last one failed (${failure.problem}): mend that, or give up the history with \`kv backup schedule --no-history\``;
+    // A long backup is no stall. It has an alert of its own if it is overdue.
+    if (running !== undefined) this.#recordProgress('');
+    return awaited;
   }
 
   /**

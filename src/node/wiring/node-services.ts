@@ -93,7 +93,7 @@ export function wireServices(opened: OpenedNode, owner: NodeOwner): NodeServices
   const topology = wireTopology(node, opened, {
     liveness: membership,
     repairs: repair.repairs,
-    recover: (request, remainingMs) => metadata.recover(request, remainingMs),
+    metadata,
     clear: (namespace, runs, signal) => storage.clearing.clear(namespace, runs, signal),
     report,
   });

@@ -3,7 +3,7 @@ import type { NodeReport } from '../../core/views/node-views.js';
 import type { Membership } from '../membership/membership.js';
 import { clearOnce, type ClearedSlotsParts } from '../rebalance/cleared-slots.js';
 import { Healer } from '../rebalance/healer.js';
-import { PlanDriver } from '../rebalance/plan-driver.js';
+import { PlanDriver, type PlanDriverParts } from '../rebalance/plan-driver.js';
 import { PlanFollower } from '../rebalance/plan-follower.js';
 import { PlanTracker, type PlanTrackerParts } from '../rebalance/plan-tracker.js';
 import { TopologyAdmin, type TopologyAdminParts } from '../rebalance/topology-admin.js';
@@ -18,7 +18,10 @@ interface TopologyParts {
   readonly liveness: Membership;
   readonly repairs: GroupRepairs;
   readonly clear: ClearedSlotsParts['clear'];
-  readonly recover: TopologyAdminParts['recover'];
+  readonly metadata: {
+    readonly recover: TopologyAdminParts['recover'];
+    readonly appliedLog: PlanDriverParts['metadataLog'];
+  };
   /** Builds this node's report. */
   readonly report: () => NodeReport;
 }
@@ -40,7 +43,9 @@ export function wireTopology(
 ): TopologyServices {
   const node = { ...base, log: base.log.child('topology') };
   const { clock, metadata } = node;
-  const { liveness, repairs, clear, recover, report } = parts;
+  const { liveness, repairs, clear, report } = parts;
+  const recover = parts.metadata.recover.bind(parts.metadata);
+  const metadataLog = parts.metadata.appliedLog.bind(parts.metadata);
   const epochOf = (nodeId: NodeId): number => liveness.epochOf(nodeId);
   const reports = new ClusterReports({ ...node, report });
   // Always query every member, because concurrent callers share the result.
@@ -63,7 +68,7 @@ export function wireTopology(
     clear: (slots, signal) => clearOnce({ store, clock, clear }, slots, signal),
   });
   const hasDriven = follower.hasDriven.bind(follower);
-  const driver = new PlanDriver({ ...node, liveness, epochOf, fetch, hasDriven });
+  const driver = new PlanDriver({ ...node, liveness, epochOf, fetch, hasDriven, metadataLog });
   const admin = new TopologyAdmin({ ...node, fetch: fetchAll, tracker, recover });
   topologyMetrics(node.metrics, {
     plan: () => metadata.current()?.metadata.plan,

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { selectorOf, type KeySelection } from '../../core/backup/key-selection.js';
+import { KeySelector, type KeySelection } from '../../core/backup/key-selection.js';
 import { unfinishedRestore } from '../../core/backup/restore-state.js';
 import type { NamespaceSnapshot, RestoreSource, Share } from '../../core/backup/snapshot.js';
 import { KvError } from '../../core/errors.js';
@@ -9,7 +9,6 @@ import { readBackups, type StoredBackup } from '../../host/backup/read-backups.j
 import { loadNativeChecksum } from '../../host/native-checksum.js';
 import { loadNativeSnappy } from '../../host/native-snappy.js';
 import { formatShare } from '../../stdx/figures.js';
-import { shellQuote } from '../../stdx/shell-words.js';
 import { countOf, namesText } from '../../stdx/wording.js';
 import type { BackupLogs } from '../backup-log.js';
 import { logsAt } from '../backup-moment.js';
@@ -49,7 +48,7 @@ interface OpenParts {
 }
 
 /** The layout of the temporary files, and the rule that divides the work. */
-const WORK_FORMAT = 3;
+const WORK_FORMAT = 4;
 const PIECE_BYTES = 16 * 1024 * 1024;
 /** Every piece reads a section from the file of every other piece, so their number is limited. */
 const PIECES_MAX = { tasksOfWorker: 64, inAll: 32_768 };
@@ -137,13 +136,13 @@ async function openBackup(
     hold: holding(found, request, keeper),
     read: async ({ nowMs, onProgress, wait }) => {
       const parts = { runner: new TaskRunner(folder, share, wait), onProgress };
-      const search = { series, namespaces, timeText, hints: [`kv backup list ${shellQuote(dir)}`] };
+      const search = { series, namespaces, timeText, dir };
       const moment =
         earlierMs === undefined
           ? { backup: chosen }
           : await logsAt({ backup: chosen, atMs: earlierMs, ...search, ...parts });
-      const selects = request.selection && selectorOf(request.selection);
-      const readOptions = { namespaces, selects, pieces, nowMs, folder, ...moment, ...parts };
+      const selector = request.selection && new KeySelector(request.selection);
+      const readOptions = { namespaces, selector, pieces, nowMs, folder, ...moment, ...parts };
       const merged = await mergeLogs(readOptions);
       return { ...merged, namespaces: existing(merged.namespaces, chosen, request) };
     },

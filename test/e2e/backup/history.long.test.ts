@@ -23,7 +23,7 @@ afterAll(async () => {
 it('restores one tag from a bucket, to a moment before a compaction and a kill', async () => {
   const cluster = await RealCluster.start(stage, 1);
   const kv = async (line: string): Promise<string> => {
-    const endpoint = line.startsWith('backup list') ? [] : ['-e', cluster.endpoints()];
+    const endpoint = /^backup (list|delete)/.test(line) ? [] : ['-e', cluster.endpoints()];
     const { code, stdout, stderr } = await stage.command([...line.split(' '), ...endpoint]);
     expect(code, stderr).toBe(0);
     return stdout;
@@ -52,4 +52,10 @@ it('restores one tag from a bucket, to a moment before a compaction and a kill',
   const choice = `-n default --as before --at ${at} --tag ann --temp-dir ${stage.dir}`;
   expect(await kv(`restore ${BUCKET} ${choice}`)).toContain('restored 1 key');
   expect(await kv('get -n before {ann}:balance')).toBe('100');
+
+  const [scheduled = ''] = /\d{8}-\S+/.exec(await kv(`backup list ${BUCKET}`)) ?? [];
+  const refused = await stage.command(['backup', 'delete', BUCKET, scheduled, '--yes']);
+  expect(refused.code).toBe(6);
+  expect(refused.stderr).toContain('the history of 1d needs');
+  expect(await kv(`backup delete ${BUCKET} ${scheduled} --yes --accept-gap`)).toContain('deleted');
 });

@@ -1,13 +1,19 @@
 import { expect, it } from 'vitest';
+import { historyNeed } from '../../../src/cli/backup/history-need.js';
 import { LIMITS } from '../../../src/core/limits.js';
+import { memberOf } from '../../../src/core/metadata/member-of.js';
 import { decodeSnapshot, encodeSnapshot } from '../../../src/core/metadata/metadata-codec.js';
+import { namespaceNamed } from '../../../src/core/metadata/namespaces.js';
+import { tokenOf } from '../../../src/core/ring/token.js';
 import type { AlertView } from '../../../src/core/views/status-views.js';
 import { readBackups } from '../../../src/host/backup/read-backups.js';
-import { BackupCluster, SPEC } from '../../support/backup/backup-cluster.js';
+import { utf8Encode } from '../../../src/stdx/bytes.js';
+import { backUp, BackupCluster, SPEC } from '../../support/backup/backup-cluster.js';
 import { EVERY_MS, HistoryCluster } from '../../support/backup/history-cluster.js';
 import { addNamespace, nowOf } from '../../support/restore/backup-dir.js';
 
 const HOUR_MS = 3_600_000;
+const NOW = { checks: 'skip', commit: true } as const;
 
 /** Checks that the list shows one period with all moments since a time, and that each is restored. */
 async function expectHistory(cluster: HistoryCluster, sinceMs: number): Promise<void> {
@@ -107,11 +113,108 @@ it('a node that waits to join, its join and a departure do not shorten the histo
   await expectHistory(cluster, atMs);
 });
 
-it('a plan warns if the nodes that leave would take a part of the history along', async () => {
+/** Leaves the balance one replica, and returns the node that has it. */
+async function withOneReplica(cluster: HistoryCluster): Promise<string> {
+  const change = { action: 'replicate', namespace: 'bank', replication: { dc1: 1 } } as const;
+  await cluster.change('n1', change, NOW);
+  await cluster.planEnds();
+  await cluster.nextBackup();
+  const view = cluster.view('n1');
+  const bank = namespaceNamed(view.metadata.namespaces, 'bank');
+  const [nodeId = ''] = view.ownersOf(bank, tokenOf(utf8Encode('balance'))).read;
+  return memberOf(view.metadata, nodeId)?.name ?? '';
+}
+
+it('the history outlasts fewer replicas, and the departure of the only one', async () => {
+  const cluster = await HistoryCluster.with(HOUR_MS, 4);
+  const atMs = await mistake(cluster);
+  const owner = await withOneReplica(cluster);
+  await mistake(cluster);
+  await cluster.change('n1', { action: 'leave', node: owner }, NOW);
+  while (cluster.view('n1').metadata.plan !== undefined) {
+    await cluster.overwrite();
+    await cluster.scheduler.advance(2_000);
+  }
+  await mistake(cluster);
+  await cluster.nextBackup();
+  await expectHistory(cluster, atMs);
+});
+
+it('the history outlasts a quorum that leaves at once, and a plan right after it', async () => {
   const cluster = await HistoryCluster.with(HOUR_MS, 5);
-  const warns = async (node: string): Promise<boolean> =>
-    JSON.stringify(await cluster.change('n1', { action: 'leave', node })).includes('have a gap');
-  expect([await warns('n4'), await warns('n5')]).toEqual([false, true]);
+  const atMs = await mistake(cluster);
+  await cluster.change('n1', { action: 'leave', node: 'n4' });
+  await cluster.change('n1', { action: 'leave', node: 'n5' });
+  await cluster.change('n1', { action: 'commit' }, { checks: 'skip' });
+  await cluster.planEnds();
+  await cluster.change('n1', { action: 'leave', node: 'n3' }, NOW);
+  await mistake(cluster);
+  await cluster.planEnds();
+  await cluster.nextBackup();
+  await expectHistory(cluster, atMs);
+});
+
+it("the history outlasts a dead node's removal, and a plan that runs during the next backup", async () => {
+  const cluster = await HistoryCluster.with(HOUR_MS, 4);
+  const atMs = await mistake(cluster);
+  await cluster.lose('n4');
+  await cluster.change('n1', { action: 'remove', node: 'n4' }, NOW);
+  await cluster.planEnds();
+  const change = { action: 'replicate', namespace: 'other', replication: { dc1: 2 } } as const;
+  await cluster.change('n1', change, NOW);
+  const { id: plan = 0 } = cluster.view('n1').metadata.plan ?? {};
+  await cluster.change('n1', { action: 'pause', plan });
+  await mistake(cluster);
+  await cluster.nextBackup();
+  await expectHistory(cluster, atMs);
+});
+
+it('a node stays until a backup has its history, also if it is down for a while', async () => {
+  const cluster = await HistoryCluster.with(HOUR_MS, 4);
+  const owner = await withOneReplica(cluster);
+  const atMs = await mistake(cluster);
+  await cluster.change('n1', { action: 'leave', node: owner }, NOW);
+  await cluster.until(() => {
+    const { plan, voters, members } = cluster.view('n1').metadata;
+    const isVoter = members.some(({ name, nodeId }) => name === owner && voters.includes(nodeId));
+    return plan?.step === 'read-new' && !isVoter;
+  }, HOUR_MS);
+  await cluster.scheduler.advance(3_000);
+  await cluster.lose(owner);
+  await cluster.until(() => cluster.view('n1').metadata.backup?.failure !== undefined, EVERY_MS);
+  await cluster.scheduler.advance(2_000);
+  const { plan } = await cluster.run(cluster.at('n1').node.admin.status());
+  expect(plan?.waitsFor).toMatch(new RegExp(`history of ${owner}.*${owner} is down.*--no-history`));
+  await cluster.run(cluster.start(owner));
+  await cluster.planEnds();
+  await cluster.nextBackup();
+  await expectHistory(cluster, atMs);
+});
+
+it('a plan warns of a gap only if dead nodes take a part of the history along', async () => {
+  const cluster = await HistoryCluster.with(HOUR_MS, 4);
+  const owner = await withOneReplica(cluster);
+  const checksOf = async (action: 'leave' | 'remove'): Promise<string> =>
+    JSON.stringify(await cluster.change('n1', { action, node: owner }, { dryRun: true }));
+  expect(await checksOf('leave')).not.toContain('have a gap');
+  expect(await checksOf('leave')).toContain(`a backup saves the history of ${owner}`);
+  await cluster.lose(owner);
+  expect(await checksOf('remove')).toContain('have a gap');
+});
+
+it('the history needs the scheduled backups of its window, and the one before it', async () => {
+  const cluster = await HistoryCluster.with(1.5 * EVERY_MS, 1);
+  for (let i = 0; i < 3; i++) await cluster.nextBackup();
+  await cluster.scheduler.advance(1_000);
+  await backUp(cluster, 'n1');
+  const needed = async (): Promise<readonly boolean[]> => {
+    const all = await readBackups(cluster.backups.dir);
+    return all.map(({ id }) => historyNeed(all, id) !== undefined);
+  };
+  expect(await needed()).toEqual([false, true, true, true, false]);
+  await cluster.run(cluster.at('n1').node.backups.call({ action: 'unschedule' }, 5_000));
+  await backUp(cluster, 'n1');
+  expect(await needed()).not.toContain(true);
 });
 
 it('a namespace that was created and dropped between two backups comes back', async () => {

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { selectionOf } from '../../../src/cli/restore/selection-flags.js';
+import { utf8Decode } from '../../../src/stdx/bytes.js';
 import { addNamespace, BackupDir, loggedCluster, nowOf } from '../../support/restore/backup-dir.js';
 import { restore } from '../../support/restore/run-restore.js';
 
@@ -50,6 +51,48 @@ it('a restore of other keys is no repeat of the first, and none overwrites a nam
     hints: ['kv help export', 'kv help import'],
   });
   await expect(run('nobody', 'empty')).rejects.toMatchObject({ code: 'KV_USAGE' });
+});
+
+it.each([
+  [{ tag: ['ann', 'Bob'] }, '--tag "Bob" at'],
+  [{ prefix: ['card:', 'cart:', 'Ann'] }, '--prefix "Ann" or --prefix "cart:" at'],
+  [{ prefix: ['{'], tag: ['ann', 'cy'] }, '--tag "cy" at'],
+])(
+  'a prefix or tag that selects no key is refused beside one that does: %j',
+  async (flags, named) => {
+    const { cluster, backups } = await backedUp();
+    const source = await backups.open({ pieceBytes: 500, ...only(flags) });
+    await expect(restore(cluster, { source, as: 'old' })).rejects.toThrow(`no key with ${named}`);
+    expect(cluster.view('n1').metadata.namespaces.map(({ name }) => name)).not.toContain('old');
+  },
+);
+
+it.each([{ prefix: ['card:'] }, { tag: ['bob'] }])(
+  'an id does not apply again after a restore of %j, whichever partition keeps it',
+  async (flags) => {
+    const { cluster, backups } = await backedUp();
+    const { client } = cluster.client('payer');
+    const writes = [
+      { kind: 'add', key: 'cash:{ann}', amount: -5 },
+      { kind: 'add', key: 'card:{bob}:cash', amount: 5 },
+    ] as const;
+    const pay = (namespace: string) =>
+      cluster.run(client.transact({ writes }, { namespace, id: 'payment' }));
+    await pay('bank');
+    await cluster.scheduler.advance(1_000);
+    backups.take();
+    await restore(cluster, { source: await backups.open(only(flags)), as: 'old' });
+    await pay('old');
+    const { value } = await cluster.run(client.get('card:{bob}:cash', { namespace: 'old' }));
+    expect(value && utf8Decode(value)).toBe('5');
+  },
+);
+
+it('a moment after the last backup is refused, with the advice to make one', async () => {
+  const { backups, atMs } = await backedUp();
+  const refused = backups.open({ atMs: atMs + 1 });
+  await expect(refused).rejects.toThrow('make a backup now, and repeat this command');
+  await expect(refused).rejects.toHaveProperty('hints.0', `kv backup create ${backups.dir}`);
 });
 
 it('an empty prefix or tag is refused, because it would restore everything', () => {

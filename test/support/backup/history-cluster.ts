@@ -95,7 +95,8 @@ export class HistoryCluster extends ChangingCluster {
   }
 
   async balanceAt(atMs: number, without: readonly string[] = []): Promise<string | undefined> {
-    return (await this.backups.content({ atMs, without, namespaces: ['bank'] }))['bank/balance'];
+    const request = { atMs, without, namespaces: ['bank'], pieceBytes: 64_000 };
+    return (await this.backups.content(request))['bank/balance'];
   }
 
   /** The periods of `kv backup list`. */

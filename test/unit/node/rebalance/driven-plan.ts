@@ -3,6 +3,7 @@ import type { PlanReport } from '../../../../src/core/rebalance/plan-views.js';
 import type { LivenessState } from '../../../../src/core/views/node-views.js';
 import { pause } from '../../../../src/env/pause.js';
 import { TaskGroup } from '../../../../src/env/task-group.js';
+import { EMPTY_LOG } from '../../../../src/core/metadata/metadata-log.js';
 import { PlanDriver, type DriverReport } from '../../../../src/node/rebalance/plan-driver.js';
 import { PlanFollower } from '../../../../src/node/rebalance/plan-follower.js';
 import type { MetadataService } from '../../../../src/node/services.js';
@@ -92,6 +93,7 @@ export class DrivenPlan {
         const queried = [1, 2, 3, 4].map(idOf).filter((nodeId) => !this.silent.has(nodeId));
         return new Map(queried.map((nodeId) => [nodeId, this.#reportOf(nodeId)]));
       },
+      metadataLog: () => EMPTY_LOG,
       hasDriven: (plan) => this.#follower.hasDriven(plan),
     });
   }
