@@ -217,6 +217,8 @@ const typescript = {
   '@typescript-eslint/max-params': ['error', { max: 3 }],
   '@typescript-eslint/consistent-type-imports': 'error',
   '@typescript-eslint/no-explicit-any': 'error',
+  // It refuses `Promise.withResolvers<void>()`.
+  '@typescript-eslint/no-invalid-void-type': 'off',
   '@typescript-eslint/no-non-null-assertion': 'off',
   '@typescript-eslint/no-shadow': ['error', { ignoreTypeValueShadow: true }],
   '@typescript-eslint/no-unused-vars': [

@@ -1,4 +1,4 @@
-import { equalBytes, toHex, utf8Decode, utf8Encode } from '../stdx/bytes.js';
+import { equalBytes, utf8Decode, utf8Encode } from '../stdx/bytes.js';
 import { formatSize } from '../stdx/size.js';
 import { badUsage, KvError } from './errors.js';
 import { quoteBytes } from './quote-bytes.js';
@@ -144,7 +144,7 @@ function duplicateRefusal(writes: readonly TransactionWrite[]): KvError | undefi
   if (writes.length < 2) return undefined;
   const seen = new Set<string>();
   for (const { key } of writes) {
-    const name = toHex(key);
+    const name = key.toHex();
     if (seen.has(name))
       return badUsage(`the transaction writes ${quoteBytes(key)} twice: combine the two writes`);
     seen.add(name);

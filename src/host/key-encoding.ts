@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { toHex, utf8DecodeStrict } from '../stdx/bytes.js';
+import { utf8DecodeStrict } from '../stdx/bytes.js';
 
 export const KEY_ENCODINGS = ['utf8', 'hex', 'base64'] as const;
 export type KeyEncoding = (typeof KEY_ENCODINGS)[number];
@@ -12,11 +12,11 @@ export function encodeKey(
   key: Uint8Array,
   wanted: KeyEncoding,
 ): { readonly text: string; readonly encoding: KeyEncoding } {
-  if (wanted === 'hex') return { text: toHex(key), encoding: 'hex' };
+  if (wanted === 'hex') return { text: key.toHex(), encoding: 'hex' };
   // The decoder would throw for binary data, which costs far more than this check.
   const text = wanted === 'utf8' && isUtf8(key) ? utf8DecodeStrict(key) : undefined;
   if (text !== undefined) return { text, encoding: 'utf8' };
-  return { text: toBase64(key), encoding: 'base64' };
+  return { text: key.toBase64(), encoding: 'base64' };
 }
 
 /** Encodes a value for JSON: as text if it is valid UTF-8, or else as base64. */
@@ -26,10 +26,6 @@ export function encodeValue(value: Uint8Array): {
 } {
   const text = utf8DecodeStrict(value);
   return text === undefined
-    ? { value: toBase64(value), valueEncoding: 'base64' }
+    ? { value: value.toBase64(), valueEncoding: 'base64' }
     : { value: text, valueEncoding: 'utf8' };
-}
-
-function toBase64(bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('base64');
 }

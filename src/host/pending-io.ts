@@ -1,10 +1,8 @@
-import { Deferred } from '../stdx/deferred.js';
-
 const LATE_MS = 1_000;
 
 /** Counts the disk operations that began between two calls of `earlierIo`. */
 class Period {
-  readonly ended = new Deferred<void>();
+  readonly ended = Promise.withResolvers<void>();
   /** The period itself counts as one, until the next begins. */
   pending = 1;
 

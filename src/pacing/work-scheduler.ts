@@ -4,7 +4,6 @@ import type { Background, StepStart, TurnRequest } from '../env/background.js';
 import type { Clock, Timer } from '../env/clock.js';
 import type { ProcessFacts } from '../env/process-facts.js';
 import type { LatencyMeter } from '../measures/latency-meter.js';
-import { getOrAdd } from '../stdx/maps.js';
 import { onAbort } from '../stdx/on-abort.js';
 import { Urgency } from './urgency.js';
 import { WriteGate } from './write-gate.js';
@@ -269,7 +268,7 @@ export class WorkScheduler implements Background {
   }
 
   #accountOf(work: WorkClass): Account {
-    return getOrAdd(this.#accounts, work, () => new Account());
+    return this.#accounts.getOrInsertComputed(work, () => new Account());
   }
 }
 

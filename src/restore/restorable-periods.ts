@@ -1,7 +1,6 @@
 import type { PartHistory } from '../core/backup/history.js';
 import { scopeOf, type BackupSummary, type PartSummary } from '../core/backup/manifest.js';
 import type { NodeId } from '../core/metadata/cluster-metadata.js';
-import { getOrAdd } from '../stdx/maps.js';
 import type { BackupRing } from './backup-owners.js';
 import { isWaiting, mayBeginLate, ownersSinceMs } from './ring-history.js';
 
@@ -36,9 +35,7 @@ interface Reach {
  * segments, and may find more. Expects the oldest backup first.
  */
 export function restorablePeriods(backups: readonly ListedBackup[]): readonly RestorablePeriod[] {
-  const byCluster = new Map<string, ListedBackup[]>();
-  for (const one of backups)
-    getOrAdd(byCluster, one.summary.metadata.clusterId, () => []).push(one);
+  const byCluster = Map.groupBy(backups, ({ summary }) => summary.metadata.clusterId);
   return [...byCluster.values()].flatMap(periodsOfCluster).sort((a, b) => a.fromMs - b.fromMs);
 }
 
@@ -72,7 +69,7 @@ function periodsOfCluster(backups: readonly ListedBackup[]): readonly Restorable
     }
     if (state === 'expired') continue;
     const key = scopeOf(summary).hasAllNamespaces ? '' : summary.namespaces.join();
-    const scope = getOrAdd(scopes, key, () => ({ spans: [], upToMs: 0, summary }));
+    const scope = scopes.getOrInsertComputed(key, () => ({ spans: [], upToMs: 0, summary }));
     // A restore reads the first backup after its moment.
     if (state === 'complete') scope.spans.push([Math.max(sinceMs, scope.upToMs), summary.upToMs]);
     scope.upToMs = summary.upToMs;

@@ -4,7 +4,6 @@ import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import type { Clock } from '../env/clock.js';
 import { pause } from '../env/pause.js';
-import { Deferred } from '../stdx/deferred.js';
 
 /** The connection that a StaleWatch monitors. */
 export interface Watched {
@@ -133,7 +132,7 @@ export class StaleWatch {
   async #firstToRespond(isSilent: () => boolean): Promise<Trial | undefined> {
     const { clock, signal } = this.#watched;
     const trials: Trial[] = [];
-    const first = new Deferred<Trial>();
+    const first = Promise.withResolvers<Trial>();
     let found: Trial | undefined;
     let leftMs = this.#watched.mayBeBalanced ? TRIALS_MS : LIMITS.requestMs;
     for (

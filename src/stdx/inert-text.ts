@@ -1,4 +1,4 @@
-import { toHex, utf8DecodeStrict } from './bytes.js';
+import { utf8DecodeStrict } from './bytes.js';
 
 /** Characters that end a line, control a terminal, or hide or reorder text. */
 const ACTIVE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
@@ -21,7 +21,7 @@ export function isPrintable(text: string): boolean {
 /** Returns a key as text if it is printable, or else as `0x` and hex. */
 export function keyText(key: Uint8Array): string {
   const text = utf8DecodeStrict(key);
-  return text !== undefined && isPrintable(text) ? text : `0x${toHex(key)}`;
+  return text !== undefined && isPrintable(text) ? text : `0x${key.toHex()}`;
 }
 
 /** Makes untrusted text safe to print on one line, by writing active characters as `\uXXXX`. */

@@ -1,9 +1,5 @@
 /** Memoises a function of an immutable object. The result lives as long as the object does. */
 export function memoize<A extends object, T>(make: (from: A) => T): (from: A) => T {
   const known = new WeakMap<A, T>();
-  return (from) => {
-    const made = known.get(from) ?? make(from);
-    known.set(from, made);
-    return made;
-  };
+  return (from) => known.getOrInsertComputed(from, make);
 }

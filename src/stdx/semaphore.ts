@@ -1,5 +1,4 @@
 import { assert } from './assert.js';
-import { Deferred } from './deferred.js';
 import { onAbort } from './on-abort.js';
 
 /** The maximum numbers of permit holders and waiters. */
@@ -17,7 +16,7 @@ export class SemaphoreFull extends Error {
 export class Semaphore {
   readonly #maxWaiting: number;
   // A Set keeps the order of arrival and lets a cancelled waiter leave from the middle.
-  readonly #waiting = new Set<Deferred<void>>();
+  readonly #waiting = new Set<PromiseWithResolvers<void>>();
   #free: number;
 
   constructor({ permits, maxWaiting }: SemaphoreLimits) {
@@ -50,7 +49,7 @@ export class Semaphore {
     if (this.tryAcquire()) return;
     if (this.#waiting.size >= this.#maxWaiting)
       throw new SemaphoreFull(`${this.#maxWaiting} are already waiting`);
-    const turn = new Deferred<void>();
+    const turn = Promise.withResolvers<void>();
     this.#waiting.add(turn);
     const stay =
       signal &&

@@ -2,7 +2,6 @@ import { STORE_LIMITS } from '../core/store-limits.js';
 import type { CorruptionReport } from '../core/views/damage-views.js';
 import type { Clock } from '../env/clock.js';
 import type { BatchOperation } from '../env/storage.js';
-import { toHex } from '../stdx/bytes.js';
 import type { Derivation, RecordChange } from './record-change.js';
 
 /** A record that could not be read. */
@@ -28,7 +27,7 @@ export class CorruptRecords implements Derivation {
 
   /** Notes that a record could not be read. */
   note(dataKey: Uint8Array): void {
-    const name = toHex(dataKey);
+    const name = dataKey.toHex();
     this.#copies.delete(name);
     this.#forgetOld();
     if (this.#copies.size < STORE_LIMITS.corruptRemembered)
@@ -37,14 +36,14 @@ export class CorruptRecords implements Derivation {
 
   /** Whether a record was corrupt when it was last read. A live write may since have replaced it. */
   isSuspect(dataKey: Uint8Array): boolean {
-    return this.#copies.size > 0 && this.#copies.get(toHex(dataKey))?.isHealed === false;
+    return this.#copies.size > 0 && this.#copies.get(dataKey.toHex())?.isHealed === false;
   }
 
   /** Marks a corrupt record as healed when a batch replaces it. */
   derive(changes: readonly RecordChange[]): readonly BatchOperation[] {
     if (this.#copies.size === 0) return [];
     for (const { dataKey, before } of changes) {
-      const name = before === 'corrupt' ? toHex(dataKey) : '';
+      const name = before === 'corrupt' ? dataKey.toHex() : '';
       const known = this.#copies.get(name);
       if (known !== undefined) this.#copies.set(name, { ...known, isHealed: true });
     }

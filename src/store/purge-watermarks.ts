@@ -4,7 +4,6 @@ import { slotOf } from '../core/ring/token.js';
 import { namespaceOfData, tokenOfData } from '../core/version/data-key.js';
 import type { BatchOperation, Storage } from '../env/storage.js';
 import { assert } from '../stdx/assert.js';
-import { getOrAdd } from '../stdx/maps.js';
 import { sealRuns, unsealRuns } from './sealed-runs.js';
 import { WATERMARKS, watermarkKey, readWatermarkKey } from './system-keys.js';
 import { TOMBSTONE_KINDS, type TombstoneKind } from './tombstone-kinds.js';
@@ -46,7 +45,7 @@ export class PurgeWatermarks {
       const { namespace, kind } = readWatermarkKey(key);
       const runs = unsealRuns(key, value);
       if (runs === undefined) damaged.push(namespace);
-      else getOrAdd(watermarks, namespace, (): KindMaps => ({}))[kind] = new SlotMap(runs);
+      else watermarks.getOrInsert(namespace, {})[kind] = new SlotMap(runs);
     }
     for (const namespace of new Set(damaged)) {
       watermarks.delete(namespace);
@@ -119,7 +118,7 @@ export class PurgeWatermarks {
 
   /** Like `raise`, for runs that each have their own cut-offs. */
   async raiseEach(namespace: number, runs: readonly CutOffRun[]): Promise<void> {
-    const maps = getOrAdd(this.#watermarks, namespace, (): KindMaps => ({}));
+    const maps = this.#watermarks.getOrInsert(namespace, {});
     for (const run of runs) {
       raiseRun((maps.deleted ??= new SlotMap()), run, run.deletedMs);
       if (run.expiredMs > 0) raiseRun((maps.expired ??= new SlotMap()), run, run.expiredMs);

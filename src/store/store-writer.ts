@@ -6,7 +6,6 @@ import { StoreDamage } from '../env/store-damage.js';
 import type { LatencyMeter } from '../measures/latency-meter.js';
 import { asError } from '../stdx/as-error.js';
 import { assert } from '../stdx/assert.js';
-import { Deferred } from '../stdx/deferred.js';
 import { whenReady, type Eventually } from '../stdx/eventually.js';
 import { MutationQueue } from './mutation-queue.js';
 import type { Mutation, PendingMutation } from './mutation.js';
@@ -42,7 +41,7 @@ const HELD_BYTES = 32 * 1024 * 1024;
 
 interface PendingCeiling {
   readonly ms: number;
-  readonly durable: Deferred<void>;
+  readonly durable: PromiseWithResolvers<void>;
 }
 
 /**
@@ -66,7 +65,7 @@ export class StoreWriter {
   #sequence: number;
   #writtenBytes = 0;
   #ceilings: PendingCeiling[] = [];
-  #idle: Deferred<void> | undefined;
+  #idle: PromiseWithResolvers<void> | undefined;
   readonly #atRest: ((failed: KvError | undefined) => void)[] = [];
 
   constructor(parts: WriterParts) {
@@ -108,7 +107,7 @@ export class StoreWriter {
   /** Persists the clock ceiling in the next batch. @throws KvError KV_STORE_FAILED */
   async reserve(ceilingMs: number): Promise<void> {
     if (this.#failed !== undefined) throw this.#failed;
-    const ceiling = { ms: ceilingMs, durable: new Deferred<void>() };
+    const ceiling = { ms: ceilingMs, durable: Promise.withResolvers<void>() };
     this.#ceilings.push(ceiling);
     this.#wake();
     await ceiling.durable.promise;
@@ -116,7 +115,7 @@ export class StoreWriter {
 
   /** Resolves when no mutation is queued or in flight. */
   async drained(): Promise<void> {
-    if (this.#isBusy()) await (this.#idle ??= new Deferred<void>()).promise;
+    if (this.#isBusy()) await (this.#idle ??= Promise.withResolvers<void>()).promise;
   }
 
   /**

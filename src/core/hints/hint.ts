@@ -4,7 +4,6 @@ import {
   readU16be,
   readU32be,
   readU48be,
-  toHex,
   writeU16be,
   writeU32be,
   writeU48be,
@@ -67,7 +66,7 @@ export function encodeHintKey(id: HintId): Uint8Array {
 export function decodeHintKey(bytes: Uint8Array): HintId {
   assert(bytes.length === KEY_BYTES && bytes[0] === HINT_PREFIX, 'not a hint key');
   return {
-    target: toHex(bytes.subarray(1, STORED_AT)),
+    target: bytes.subarray(1, STORED_AT).toHex(),
     storedMs: readU48be(bytes, STORED_AT),
     sequence: readU48be(bytes, SEQUENCE_AT),
     namespace: readU32be(bytes, NAMESPACE_AT),

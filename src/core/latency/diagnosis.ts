@@ -1,4 +1,3 @@
-import { listAt } from '../../stdx/maps.js';
 import { medianOf } from '../../stdx/median.js';
 import { delayOf, stallCauseOf, stallDelayOf } from './delays.js';
 import {
@@ -453,8 +452,8 @@ function slowLink({ nodes, targetMs }: Evidence, blamed: ReadonlySet<string>): S
     for (const peer of blamed.has(node) ? [] : figures.peers) {
       if (peer.node === node || blamed.has(peer.node) || peer.replies < REPLIES_MIN) continue;
       if (!isUnexplained(peer, [figures, figuresOf.get(peer.node) ?? figures], targetMs)) continue;
-      listAt(links, peer.node).push({ ...peer, node, isTarget: true });
-      listAt(links, node).push({ isTarget: false, ...peer });
+      links.getOrInsert(peer.node, []).push({ ...peer, node, isTarget: true });
+      links.getOrInsert(node, []).push({ isTarget: false, ...peer });
     }
   const ranked = [...links]
     .map(([node, own]) => ({

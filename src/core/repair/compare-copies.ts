@@ -1,4 +1,4 @@
-import { compareBytes, toHex } from '../../stdx/bytes.js';
+import { compareBytes } from '../../stdx/bytes.js';
 import type { RecordDigest } from '../messages.js';
 import { compareHeads } from '../version/reconcile.js';
 import { isPurgeable, type CutOffs } from './cut-offs.js';
@@ -77,7 +77,7 @@ export function compareCopies(
       cursors[replica]! += 1;
       return isPurgeable(copy.digest, purged) ? undefined : copy.digest;
     });
-    const name = toHex(dataKey);
+    const name = dataKey.toHex();
     const hidden = lists.map(({ unreadable }) => unreadable.has(name));
     const task = taskOf(dataKey, held, { lists, hidden });
     if (task === undefined) continue;

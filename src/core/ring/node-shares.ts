@@ -1,4 +1,3 @@
-import { getOrAdd } from '../../stdx/maps.js';
 import type { NodeId } from '../metadata/cluster-metadata.js';
 import { gainersOf, losersOf, type OwnerPiece } from './owner-pieces.js';
 
@@ -28,7 +27,7 @@ export function nodeShares(pieces: readonly OwnerPiece[]): (nodeId: NodeId) => N
   const add = (nodeIds: readonly (NodeId | undefined)[], to: keyof NodeShares, share: number) => {
     for (const nodeId of nodeIds) {
       if (nodeId === undefined) continue;
-      const sum = getOrAdd(sums, nodeId, () => ({ ...NOTHING }));
+      const sum = sums.getOrInsert(nodeId, { ...NOTHING });
       sum[to] += share;
     }
   };

@@ -1,4 +1,3 @@
-import { groupBy } from '../../stdx/maps.js';
 import { Placement, type Replication } from './placement.js';
 import type { Ring, RingMember } from './ring.js';
 
@@ -35,7 +34,7 @@ export function imbalanceOf(shares: readonly number[]): number {
  * allocation when racks of different sizes must hold equal shares.
  */
 export function imbalanceWithinRacks(owners: readonly NodeOwnership[]): number {
-  const byRack = groupBy(owners, ({ member }) => JSON.stringify([member.dc, member.rack]));
+  const byRack = Map.groupBy(owners, ({ member }) => JSON.stringify([member.dc, member.rack]));
   const shares = [...byRack.values()].map((rack) => rack.map(({ replicated }) => replicated));
   return Math.max(1, ...shares.map(imbalanceOf));
 }

@@ -1,4 +1,3 @@
-import { groupBy } from '../../stdx/maps.js';
 import { memoize } from '../../stdx/memoize.js';
 import type { NodeId } from '../metadata/cluster-metadata.js';
 import { imbalanceOf, ownershipOf, type NodeOwnership } from './ownership.js';
@@ -110,7 +109,7 @@ function unevenest(
   stuck: ReadonlySet<string>,
 ): UnevenRack | undefined {
   const withTokens = owners.filter(({ member }) => member.tokens.length > 0);
-  const racks = groupBy(withTokens, ({ member }) => JSON.stringify([member.dc, member.rack]));
+  const racks = Map.groupBy(withTokens, ({ member }) => JSON.stringify([member.dc, member.rack]));
   let worst: (UnevenRack & { readonly imbalance: number }) | undefined;
   for (const [key, nodes] of racks) {
     const imbalance = imbalanceOf(nodes.map(({ replicated }) => replicated));

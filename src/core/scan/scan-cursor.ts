@@ -1,4 +1,4 @@
-import { concatBytes, fromHex, readU32be, toHex, utf8Encode } from '../../stdx/bytes.js';
+import { concatBytes, fromHex, readU32be, utf8Encode } from '../../stdx/bytes.js';
 import { crc32c } from '../../stdx/crc32c.js';
 import { badUsage } from '../errors.js';
 import { FieldReader, FieldWriter } from '../fields.js';
@@ -39,7 +39,7 @@ export function encodeCursor({
   const format = reverse === true ? FORMAT.reverse : FORMAT.forwards;
   const fields = new FieldWriter().u8(format).u32(scope).u32(filter).u48(startedMs);
   fields.u32(spanSlots).u32(token).raw(key);
-  return toHex(fields.u32(crc32c(fields.view())).view());
+  return fields.u32(crc32c(fields.view())).view().toHex();
 }
 
 /** Reverses `encodeCursor`. @throws KvError KV_USAGE */

@@ -1,4 +1,3 @@
-import { listAt } from '../../stdx/maps.js';
 import type { HintReport } from './hint-views.js';
 import type { NodeView } from './node-views.js';
 import type { StatusView } from './status-views.js';
@@ -49,7 +48,7 @@ function backlogOf(nodes: readonly NodeView[]): readonly TargetHints[] {
   const holders = new Map<string, HolderView[]>();
   for (const { name, report } of nodes)
     for (const { target, ...kept } of report?.hints ?? [])
-      listAt(holders, target).push({ node: name, ...kept });
+      holders.getOrInsert(target, []).push({ node: name, ...kept });
   const byId = new Map(holders.size === 0 ? [] : nodes.map((node) => [node.nodeId, node]));
   return [...holders]
     .map(([nodeId, held]) => targetOf(nodeId, held, byId.get(nodeId)))

@@ -1,4 +1,3 @@
-import { listAt } from '../../stdx/maps.js';
 import { namesText } from '../../stdx/wording.js';
 
 /**
@@ -24,7 +23,8 @@ const MAX_CLAUSES = 4;
 export function levelsText(levels: readonly LevelsView[], hasCentres: boolean): string {
   const named = hasCentres ? [...NAMED_CENTRE_LEVELS, 'serial'] : NAMED_LEVELS;
   const byClause = new Map<string, string[]>();
-  for (const view of levels) listAt(byClause, clauseOf(view, named)).push(...view.namespaces);
+  for (const view of levels)
+    byClause.getOrInsert(clauseOf(view, named), []).push(...view.namespaces);
   const clauses = [...byClause].map(([clause, names]) =>
     byClause.size === 1 ? clause : `${clause} (${namespacesText(names)})`,
   );

@@ -1,5 +1,4 @@
 import { sortedByName } from '../../stdx/compare-names.js';
-import { groupBy } from '../../stdx/maps.js';
 
 /** The rack of a node that was started without one. */
 export const DEFAULT_RACK = 'rack1';
@@ -76,7 +75,7 @@ function groupedBy<Node>(
   nodes: readonly Node[],
   nameOf: (node: Node) => string,
 ): readonly NamedNodes<Node>[] {
-  const groups = [...groupBy(nodes, nameOf)].map(([name, group]) => ({ name, nodes: group }));
+  const groups = [...Map.groupBy(nodes, nameOf)].map(([name, group]) => ({ name, nodes: group }));
   return sortedByName(groups, ({ name }) => name);
 }
 

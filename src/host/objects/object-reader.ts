@@ -1,5 +1,4 @@
 import { assert } from '../../stdx/assert.js';
-import { Deferred } from '../../stdx/deferred.js';
 import { unzeroedBytes } from '../unzeroed-bytes.js';
 import type { Content, ObjectStore, ReadOptions } from './object-store.js';
 
@@ -17,8 +16,8 @@ export function openObject(
   name: string,
   options?: ReadOptions,
 ): Promise<ObjectReader | undefined> {
-  const opened = new Deferred<ObjectReader>();
-  const closed = new Deferred<undefined>();
+  const opened = Promise.withResolvers<ObjectReader>();
+  const closed = Promise.withResolvers<undefined>();
   const close = (): Promise<unknown> => {
     closed.resolve(undefined);
     return reading;

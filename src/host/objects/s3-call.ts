@@ -1,7 +1,6 @@
 import { MessageChannel, type MessagePort, type Worker } from 'node:worker_threads';
 import { KvError, type ErrorCode } from '../../core/errors.js';
 import { errorMessage } from '../../stdx/as-error.js';
-import { Deferred } from '../../stdx/deferred.js';
 import { unlessAborted } from '../../stdx/on-abort.js';
 import { startThread } from '../start-thread.js';
 
@@ -42,7 +41,7 @@ const threads = new Map<string, Thread>();
 export class S3Call {
   readonly #thread: Thread;
   readonly #port: MessagePort;
-  #reply = new Deferred<S3Reply>();
+  #reply = Promise.withResolvers<S3Reply>();
   #end: S3Reply | undefined;
 
   constructor(variables: string, target: S3Target, job: S3Job) {
@@ -57,7 +56,7 @@ export class S3Call {
   /** Returns the job's next value, or undefined at its end. The thread keeps the deadlines. */
   async next<T>(chunk?: Uint8Array, signal?: AbortSignal): Promise<T | undefined> {
     signal?.throwIfAborted();
-    const { promise } = (this.#reply = new Deferred<S3Reply>());
+    const { promise } = (this.#reply = Promise.withResolvers<S3Reply>());
     this.#port.postMessage({ chunk });
     const reply = this.#end ?? (await (signal ? unlessAborted(promise, signal) : promise));
     signal?.throwIfAborted();

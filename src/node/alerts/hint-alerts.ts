@@ -3,7 +3,6 @@ import type { HintReport } from '../../core/views/hint-views.js';
 import type { NodeReport, NodeView } from '../../core/views/node-views.js';
 import type { AlertView } from '../../core/views/status-views.js';
 import { formatDuration } from '../../stdx/duration.js';
-import { listAt } from '../../stdx/maps.js';
 import { countOf, namesText } from '../../stdx/wording.js';
 
 /** The report fields that the hint alerts use. */
@@ -16,7 +15,7 @@ type HeldHints = HintReport & { readonly holder: string };
 export function heldByTarget(reports: readonly HolderReport[]): ReadonlyMap<NodeId, HeldHints[]> {
   const held = new Map<NodeId, HeldHints[]>();
   for (const { name, hints } of reports)
-    for (const one of hints) listAt(held, one.target).push({ holder: name, ...one });
+    for (const one of hints) held.getOrInsert(one.target, []).push({ holder: name, ...one });
   return held;
 }
 

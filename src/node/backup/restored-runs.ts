@@ -6,7 +6,6 @@ import type { StoredRecord } from '../../core/version/record.js';
 import { pause } from '../../env/pause.js';
 import { within } from '../../env/within.js';
 import { Backoff } from '../../stdx/backoff.js';
-import { Deferred } from '../../stdx/deferred.js';
 import { memoize } from '../../stdx/memoize.js';
 import type { Coordinator } from '../coordinator/coordinator.js';
 import { WriteQuorum } from '../coordinator/write-quorum.js';
@@ -120,7 +119,7 @@ async function sendRun(
     live.map(({ partner }) => partner),
     live.map(() => copies),
   );
-  const decided = new Deferred<void>();
+  const decided = Promise.withResolvers<void>();
   const sends = live.map(async ({ partner, replica }, at) => {
     const hasRun =
       (await forwarded.get(at)) === true || (await apply(parts, { partner, copies }, untilMs));

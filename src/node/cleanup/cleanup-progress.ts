@@ -1,7 +1,6 @@
 import { DATA_KEY_HEADER } from '../../core/version/data-key.js';
 import { RECORD_OVERHEAD } from '../../core/version/record-codec.js';
 import type { GarbageOutlook, LogRemovals, RemovalGroup } from '../../env/storage.js';
-import { getOrAdd } from '../../stdx/maps.js';
 import type { RemovalPhase, Store } from '../../store/api/access.js';
 import type { Leftovers } from './find-unowned-ranges.js';
 
@@ -124,7 +123,7 @@ export class CleanupProgress {
 
   #start(group: RemovalGroup): Started {
     const fresh = (): Started => ({ name: undefined, phase: 'waiting', removedRecords: 0 });
-    return getOrAdd(this.#started, group, fresh);
+    return this.#started.getOrInsertComputed(group, fresh);
   }
 
   /** Garbage from before a restart begins a cleanup, and one ends when the log has none left to collect. */

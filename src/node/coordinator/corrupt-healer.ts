@@ -11,7 +11,7 @@ import { compareVersions } from '../../core/version/version.js';
 import type { Logger } from '../../env/log.js';
 import { assert } from '../../stdx/assert.js';
 import { backoffMs } from '../../stdx/backoff.js';
-import { readU32be, toHex } from '../../stdx/bytes.js';
+import { readU32be } from '../../stdx/bytes.js';
 import { LruCache } from '../../stdx/lru-cache.js';
 import type { CorruptCopy, OperationContext } from '../routing/operation-context.js';
 import type { HealingRead, SerialCoordinator } from '../serial/serial-coordinator.js';
@@ -270,5 +270,5 @@ export class HealAttempts {
 }
 
 function idOf({ namespace, key, nodeId }: CorruptCopy): string {
-  return `${nodeId} ${toHex(key)} ${namespace}`;
+  return `${nodeId} ${key.toHex()} ${namespace}`;
 }

@@ -10,7 +10,6 @@ import { SCAN_LIMITS } from '../../core/scan/scan-limits.js';
 import { within } from '../../env/within.js';
 import { nextTurn } from '../../pacing/incremental.js';
 import { byteText } from '../../stdx/byte-text.js';
-import { Deferred } from '../../stdx/deferred.js';
 import { joinedView } from '../joined-view.js';
 import type { ScanCoordinator } from '../scan/scan-coordinator.js';
 import type { ContextParts } from '../services.js';
@@ -72,7 +71,7 @@ export class FeedStream {
   #scan: string | undefined;
   /** During a snapshot: when to request the first notes again. */
   #probeAtMs = 0;
-  #replied = new Deferred<void>();
+  #replied = Promise.withResolvers<void>();
   #changes: KeyChange[] = [];
   #pageBytes = 0;
   /** The page ends early, because its reader got no memory. */
@@ -259,7 +258,7 @@ export class FeedStream {
 
   async #awaitReply(endMs: number): Promise<void> {
     const { clock } = this.#parts;
-    const replied = (this.#replied = new Deferred());
+    const replied = (this.#replied = Promise.withResolvers());
     this.#sources.request();
     const waitMs = Math.min(FEED_LIMITS.retryMs, endMs - clock.monotonicMs());
     await within(clock, waitMs, replied.promise);

@@ -8,7 +8,6 @@ import { isCountedByCentre } from '../../core/rebalance/owner-quorums.js';
 import { SCAN_LIMITS } from '../../core/scan/scan-limits.js';
 import { oversizedError } from '../../core/siblings/oversized-set.js';
 import { within } from '../../env/within.js';
-import { Deferred } from '../../stdx/deferred.js';
 import { ReadOperation, type ReadResult } from '../coordinator/read.js';
 import { joinedView } from '../joined-view.js';
 import type { OperationContext } from '../routing/operation-context.js';
@@ -56,7 +55,7 @@ export async function valueSizes(
   const sizes = keys.map(({ sizeBytes }) => sizeBytes ?? UNKNOWN_BYTES);
   const remainingMs = FEED_LIMITS.replyMs / 2;
   const scope = { epoch: view.metadata.epoch, namespace: namespace.id, stamp: hlc.read() };
-  const replied = new Deferred<void>();
+  const replied = Promise.withResolvers<void>();
   let left = 1;
   for (const [at, { key, token, reporter, sizeBytes }] of keys.entries()) {
     if (sizeBytes !== undefined) continue;

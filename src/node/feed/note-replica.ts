@@ -15,7 +15,6 @@ import { matchesKey } from '../../core/scan/scan-filter.js';
 import { pendingWrites } from '../../core/serial/ledger.js';
 import { versionOfRecord } from '../../core/version/record-codec.js';
 import { within } from '../../env/within.js';
-import { Deferred } from '../../stdx/deferred.js';
 import { onAbort } from '../../stdx/on-abort.js';
 import type { NoteLog, NoteRules } from '../../store/api/access.js';
 import type { Recovery } from '../repair/recovery.js';
@@ -122,7 +121,7 @@ export class NoteReplica implements NoteRules {
   async #arrival(feed: number, head: number, waitMs: number): Promise<void> {
     const { notes, clock, tasks } = this.#parts;
     if (notes.hasAfter(feed, head) || tasks.isStopping()) return;
-    const arrived = new Deferred<void>();
+    const arrived = Promise.withResolvers<void>();
     const wake = (): void => arrived.resolve();
     const subscriptions = [notes.subscribe(feed, wake), onAbort(tasks.signal, wake)];
     await within(clock, waitMs, arrived.promise);

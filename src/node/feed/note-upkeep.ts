@@ -12,7 +12,6 @@ import { byCentre } from '../../core/rebalance/fencing.js';
 import { nextTurn } from '../../pacing/incremental.js';
 import { Pacer } from '../../pacing/pacer.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
-import { getOrAdd } from '../../stdx/maps.js';
 import type { NoteLog } from '../../store/api/access.js';
 import { joinedView } from '../joined-view.js';
 import type { ContextParts } from '../services.js';
@@ -204,11 +203,7 @@ export class NoteUpkeep {
         const { next } = view.ownersOf(namespace, note.token);
         sets.add(next);
         for (const nodeId of next.filter((one) => (sent.get(one) ?? 0) < number))
-          addTo(
-            getOrAdd(parcels, nodeId, () => []),
-            number,
-            note,
-          );
+          addTo(parcels.getOrInsert(nodeId, []), number, note);
       }
     }
     const failed = new Map<NodeId, KvError>();

@@ -1,6 +1,5 @@
 import { LIMITS } from '../../core/limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
-import { getOrAdd } from '../../stdx/maps.js';
 import type { ContextParts } from '../services.js';
 import type { KeepOutcome } from './hint-store.js';
 
@@ -85,7 +84,7 @@ export class HintEvents {
   }
 
   #unreportedFor(target: NodeId): UnreportedHints {
-    return getOrAdd(this.#unreported, target, () => ({
+    return this.#unreported.getOrInsertComputed(target, () => ({
       kept: 0,
       refused: 0,
       reportedMs: Number.NEGATIVE_INFINITY,

@@ -4,7 +4,7 @@ import { count, JsonReader, text } from '../../core/metadata/json-reader.js';
 import { checkId } from '../../core/metadata/member-rules.js';
 import type { Random } from '../../env/random.js';
 import type { Disk } from '../../env/storage.js';
-import { toHex, utf8Encode } from '../../stdx/bytes.js';
+import { utf8Encode } from '../../stdx/bytes.js';
 import { IDENTITY_FILE, parseSmallFile, readIdentity } from './identity-file.js';
 
 /** Identifies one start of a node: the boot count, including this start, and a unique nonce. */
@@ -35,7 +35,7 @@ export async function countBoot(
       `the data directory has ${IDENTITY_FILE} but no ${BOOT_FILE}: restore the file, or replace the node`,
     );
   const last = bytes === undefined ? 0 : parseSmallFile(BOOT_FILE, () => parse(bytes)).boot;
-  const next = { boot: (await leap?.(last)) ?? last + 1, nonce: toHex(random.bytes(8)) };
+  const next = { boot: (await leap?.(last)) ?? last + 1, nonce: random.bytes(8).toHex() };
   await disk.replaceFile(BOOT_FILE, utf8Encode(`${canonicalJson(next)}\n`));
   return next;
 }

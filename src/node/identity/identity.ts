@@ -6,7 +6,6 @@ import { checkId, checkName } from '../../core/metadata/member-rules.js';
 import type { Random } from '../../env/random.js';
 import type { Disk } from '../../env/storage.js';
 import type { PeerAddress } from '../../env/transport.js';
-import { toHex } from '../../stdx/bytes.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import { readIdentity, writeIdentity, type Identity } from './identity-file.js';
 
@@ -99,7 +98,7 @@ async function settleNew(found: FoundDirectory, intent: StartIntent): Promise<St
   const { disk, random, name } = found;
   if (name === undefined) throw new KvError('KV_CONFIG_INVALID', 'a new node needs a --name');
   checkName('node name', name);
-  const nodeId = toHex(random.bytes(8));
+  const nodeId = random.bytes(8).toHex();
   switch (intent.kind) {
     case 'init':
       return { kind: 'init', nodeId, name };

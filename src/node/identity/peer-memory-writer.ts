@@ -6,7 +6,7 @@ import { count, JsonReader, optional, text } from '../../core/metadata/json-read
 import { isId } from '../../core/metadata/member-rules.js';
 import type { Clock, Timer } from '../../env/clock.js';
 import type { BatchOperation, Storage } from '../../env/storage.js';
-import { fromHex, toHex, utf8Encode } from '../../stdx/bytes.js';
+import { fromHex, utf8Encode } from '../../stdx/bytes.js';
 import { putSealed, unsealed } from '../metadata/sealed-record.js';
 import { PeerMemory, type MemoryChange, type SeenStart } from './peer-memory.js';
 
@@ -168,7 +168,7 @@ export function peerKey(nodeId: NodeId): Uint8Array | undefined {
 
 /** The inverse of `peerKey`. */
 function peerOf(key: Uint8Array): NodeId {
-  return toHex(key.subarray(1));
+  return key.subarray(1).toHex();
 }
 
 /** Encodes a boot record, or returns undefined if its values are not valid in this release. */

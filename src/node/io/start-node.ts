@@ -23,7 +23,6 @@ import { clearReadyFile, writeReadyFile } from '../../server/process/ready-file.
 import { SystemRandom } from '../../server/process/system-random.js';
 import type { RawSettings } from '../../server/settings/gather-settings.js';
 import { formatAddress } from '../../stdx/address.js';
-import { Deferred } from '../../stdx/deferred.js';
 import { LogDisk } from '../../store/api/open.js';
 import { Ballast, LevelDisk, PinnedFiles } from '../../store/io/api.js';
 import { DiskBackupFiles } from '../backup/io/disk-backup-files.js';
@@ -89,7 +88,7 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
   const sized = await sizeNode(given);
   const config = { ...given, ...sized.sizes };
   const { log } = context;
-  const fatal = new Deferred<KvError>();
+  const fatal = Promise.withResolvers<KvError>();
   const base = processEnv(context);
   let node: KvNode | undefined;
   let starting = new KvError('KV_NOT_READY', `${config.name ?? 'the node'} is starting`);
@@ -214,7 +213,7 @@ function serve(parts: {
   readonly env: SeedEnv & { readonly log: PinoLogger };
   readonly listeners: Listeners;
   readonly node: KvNode;
-  readonly fatal: Deferred<KvError>;
+  readonly fatal: PromiseWithResolvers<KvError>;
   readonly ballast: Ballast;
   readonly disk: LevelDisk;
 }): RunningNode {

@@ -4,7 +4,6 @@ import { defaultLevelOf } from '../../core/mode-rules.js';
 import type { Requester } from '../../core/security/requester.js';
 import type { Clock } from '../../env/clock.js';
 import { within } from '../../env/within.js';
-import { Deferred } from '../../stdx/deferred.js';
 import type { NamespaceAdmin } from '../changes/namespace-admin.js';
 import type { MetadataService } from '../services.js';
 
@@ -94,7 +93,7 @@ export class FirstNamespaces {
    */
   async #untilCreated(name: string, end: Promise<unknown>): Promise<void> {
     const { clock, node, timeoutMs } = this.#parts;
-    const created = new Deferred<void>();
+    const created = Promise.withResolvers<void>();
     const unsubscribe = node.metadata.subscribe(() => {
       if (this.modeOf(name) !== undefined) created.resolve();
     });

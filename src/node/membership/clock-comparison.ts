@@ -2,7 +2,6 @@ import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
 import { LIMITS } from '../../core/limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { Clock, Timer } from '../../env/clock.js';
-import { Deferred } from '../../stdx/deferred.js';
 import type { ClockOffsets, OwnClocks } from './clock-offset.js';
 import { sample, type Draw } from './peer-selection.js';
 import type { Prober } from './prober.js';
@@ -28,7 +27,7 @@ const ENOUGH_WITNESSES = 2;
 export class ClockComparison {
   readonly #parts: ClockComparisonParts;
   readonly #comparing = new Set<NodeId>();
-  readonly #end = new Deferred<void>();
+  readonly #end = Promise.withResolvers<void>();
   readonly #endMs: number;
   #timer: Timer | undefined;
 

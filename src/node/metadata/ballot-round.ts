@@ -1,6 +1,5 @@
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { VoteRequest } from '../../core/metadata/voter.js';
-import { Deferred } from '../../stdx/deferred.js';
 import { requestOf, step, type Proposal, type VoterReply } from './proposer.js';
 
 /** Sends a request to one voter. Rejects only on a bug. */
@@ -29,12 +28,12 @@ export async function runBallot(begun: Proposal, call: CallVoter): Promise<Round
 
 /** Resolves when the proposal changes phase, at the latest when every voter's result is in. */
 function runPhase(begun: Proposal, request: VoteRequest, call: CallVoter): Promise<Proposal> {
-  const moved = new Deferred<Proposal>();
+  const moved = Promise.withResolvers<Proposal>();
   let proposal = begun;
   for (const voter of begun.voters) {
     call(voter, request).then(
       (reply) => {
-        if (moved.settled) return;
+        if (proposal.phase !== begun.phase) return;
         proposal = step(proposal, voter, reply);
         if (proposal.phase !== begun.phase) moved.resolve(proposal);
       },

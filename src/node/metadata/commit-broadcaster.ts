@@ -7,7 +7,6 @@ import type {
 } from '../../core/metadata/cluster-metadata.js';
 import { historyOf, type LogHistory } from '../../core/metadata/recoveries.js';
 import { majority } from '../../core/metadata/voters.js';
-import { Deferred } from '../../stdx/deferred.js';
 import type { ContextParts } from '../services.js';
 
 export interface CommitBroadcasterOptions extends ContextParts<
@@ -34,7 +33,7 @@ export class CommitBroadcaster {
    */
   broadcast(entry: MetadataEntry, state: ClusterMetadata): Promise<void> {
     const { self, liveness } = this.#options;
-    const done = new Deferred<void>();
+    const done = Promise.withResolvers<void>();
     let needed = majority(state.voters.length) - (state.voters.includes(self) ? 1 : 0);
     const note = (id: NodeId, stored: boolean): void => {
       if (stored && state.voters.includes(id)) needed -= 1;

@@ -4,7 +4,6 @@ import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import type { SecurityStage } from '../../core/security/security-state.js';
 import type { ClusterSettings } from '../../core/settings.js';
 import type { Random } from '../../env/random.js';
-import { toHex } from '../../stdx/bytes.js';
 import { allSteps } from '../../stdx/steps.js';
 import { checkVnodes } from './admit-member.js';
 import type { LogService } from './metadata-service.js';
@@ -34,7 +33,7 @@ export async function initCluster(
     throw new KvError('KV_ALREADY_INITIALIZED', 'this data directory already belongs to a cluster');
   const { clusterName, descriptor, vnodes, settings, stage, initialNodes = 1 } = cluster;
   checkVnodes(vnodes);
-  const newId = (): string => toHex(random.bytes(8));
+  const newId = (): string => random.bytes(8).toHex();
   const entry = {
     epoch: 1,
     id: newId(),

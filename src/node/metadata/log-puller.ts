@@ -9,7 +9,6 @@ import type { Timer } from '../../env/clock.js';
 import type { Counter } from '../../env/metrics.js';
 import type { PeerLink } from '../../env/transport.js';
 import { backoffMs } from '../../stdx/backoff.js';
-import { Deferred } from '../../stdx/deferred.js';
 import type { ContextParts } from '../services.js';
 import type { LogReplica } from './log-replica.js';
 
@@ -121,7 +120,7 @@ export class LogPuller {
     const { logReplica, self } = this.#options;
     const voters = logReplica.state()?.voters ?? [];
     let needed = majority(voters.length);
-    const replied = new Deferred<void>();
+    const replied = Promise.withResolvers<void>();
     const pulls = voters.map(async (voter) => {
       const hasReplied = voter === self || (await this.#tryPull(voter, remainingMs));
       if (hasReplied && --needed === 0) replied.resolve();

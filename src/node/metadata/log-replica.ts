@@ -34,7 +34,6 @@ import type { Clock, Timer } from '../../env/clock.js';
 import type { Storage } from '../../env/storage.js';
 import { inForeground } from '../../pacing/incremental.js';
 import { assert } from '../../stdx/assert.js';
-import { Deferred } from '../../stdx/deferred.js';
 import { each, type Steps } from '../../stdx/steps.js';
 import type { ContextParts } from '../services.js';
 import {
@@ -332,7 +331,7 @@ function checkSame(entry: MetadataEntry, { log }: VoterState): void {
 
 interface Waiter {
   readonly epoch: number;
-  readonly done: Deferred<void>;
+  readonly done: PromiseWithResolvers<void>;
   readonly timer: Timer;
 }
 
@@ -354,7 +353,7 @@ class EpochWaiters {
 
   /** Resolves when the epoch is reached. @throws KvError KV_EPOCH_CHANGED on timeout */
   async wait(epoch: number, remainingMs: number): Promise<void> {
-    const done = new Deferred<void>();
+    const done = Promise.withResolvers<void>();
     const timer = this.#clock.after(remainingMs, () => {
       this.#end(waiter, late(epoch, 'in time'));
     });

@@ -4,7 +4,6 @@ import { compressedIds, DEFAULT_NAMESPACE } from '../../core/metadata/namespaces
 import type { PlanCheck } from '../../core/rebalance/topology-views.js';
 import { bytesOfRing } from '../../core/ring/bytes-of-ring.js';
 import type { NodeReport } from '../../core/views/node-views.js';
-import { groupBy, listAt } from '../../stdx/maps.js';
 import { formatSize } from '../../stdx/size.js';
 import { each, type Steps } from '../../stdx/steps.js';
 import { countOf, namesText } from '../../stdx/wording.js';
@@ -34,7 +33,7 @@ export function* diskChecks(
   // An unopened cluster has no data to move, only store overhead.
   const gains = metadata.opened ? gainsOf(view, moves, reports) : [];
   const byNode = new Map<NodeId, Gain[]>();
-  yield* each(gains, (gain) => listAt(byNode, gain.nodeId).push(gain));
+  yield* each(gains, (gain) => byNode.getOrInsert(gain.nodeId, []).push(gain));
   const gainers = metadata.members.flatMap(({ nodeId, name, host }) => {
     const own = byNode.get(nodeId) ?? [];
     const { diskFreeBytes: free, diskReserveBytes: reserve = 0 } = reports.get(nodeId) ?? {};
@@ -100,7 +99,7 @@ interface Gainer {
  * reports do not say whether they share a disk, so this never blocks the plan.
  */
 function sharedDiskChecks(gainers: readonly Gainer[]): readonly PlanCheck[] {
-  const byHost = groupBy(gainers, ({ host }) => host);
+  const byHost = Map.groupBy(gainers, ({ host }) => host);
   return [...byHost].flatMap(([host, nodes]): PlanCheck[] => {
     const bytes = nodes.reduce((sum, { own }) => sum + (own[0]?.bytes ?? 0), 0);
     const free = Math.max(...nodes.map((node) => node.free ?? Infinity));

@@ -3,7 +3,6 @@ import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js'
 import { placeRings, type ClusterView } from '../../core/metadata/cluster-view.js';
 import type { Placement } from '../../core/ring/placement.js';
 import { changedPieces } from '../../core/ring/ring-pieces.js';
-import { listAt } from '../../stdx/maps.js';
 import { memoizeLazyPair } from '../../stdx/memoize-pair.js';
 import { each, type Steps } from '../../stdx/steps.js';
 
@@ -25,7 +24,7 @@ const runsByGainer = memoizeLazyPair(function* (now: Placement, next: Placement)
   yield* each(yield* changedPieces(now, next).steps(), ({ start, end }) => {
     for (const nodeId of next.replicaSetOf(start)) {
       if (now.replicaSetOf(start).includes(nodeId)) continue;
-      listAt(runs, nodeId).push(...leafRunsOf(start, end));
+      runs.getOrInsert(nodeId, []).push(...leafRunsOf(start, end));
     }
   });
   return runs;

@@ -3,7 +3,6 @@ import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { OwnedRange } from '../../core/rebalance/owner-ranges.js';
 import type { Owners } from '../../core/rebalance/owners.js';
 import { utf8Encode } from '../../stdx/bytes.js';
-import { listAt } from '../../stdx/maps.js';
 import { murmur3_x86_32 } from '../../stdx/murmur3.js';
 import { each, type Steps } from '../../stdx/steps.js';
 import { neighboursJoined } from '../repair/repair-groups.js';
@@ -76,9 +75,8 @@ export function* alikeSets(
   const sets = new Map<string, MovingGroup[]>();
   yield* each(groups, (group) => {
     const { old, next } = group.owners;
-    listAt(sets, `${group.namespace} ${old.toSorted().join()} ${next.toSorted().join()}`).push(
-      group,
-    );
+    const name = `${group.namespace} ${old.toSorted().join()} ${next.toSorted().join()}`;
+    sets.getOrInsert(name, []).push(group);
   });
   return [...sets.values()];
 }

@@ -3,7 +3,6 @@ import type { ChangeOf, Namespace, NodeId } from '../../core/metadata/cluster-me
 import { clusterViewOf, placeRings, type ClusterView } from '../../core/metadata/cluster-view.js';
 import { forgottenNextOwners, revisePlan } from '../../core/rebalance/forget-entries.js';
 import { movingRanges, rangesWithin } from '../../core/rebalance/owner-ranges.js';
-import { listAt } from '../../stdx/maps.js';
 import { memoizeLazyPair } from '../../stdx/memoize-pair.js';
 import { each, type Steps } from '../../stdx/steps.js';
 import { keepsReplicas } from './check-replicas-remain.js';
@@ -42,7 +41,7 @@ const runsByGainer = memoizeLazyPair(function* (view: ClusterView, namespace: Na
   yield* each(ranges, ({ start, end, owners }) => {
     for (const nodeId of revised.ownersOf(namespace, start).write) {
       if (owners.write.includes(nodeId)) continue;
-      listAt(runs, nodeId).push(...leafRunsOf(start, end));
+      runs.getOrInsert(nodeId, []).push(...leafRunsOf(start, end));
     }
   });
   return runs;

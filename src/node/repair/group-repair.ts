@@ -13,7 +13,6 @@ import { pause } from '../../env/pause.js';
 import type { Random } from '../../env/random.js';
 import type { PacerEnv } from '../../pacing/pacer.js';
 import type { Pacer } from '../../pacing/pacer.js';
-import { getOrAdd } from '../../stdx/maps.js';
 import type { HandoverScope, StateHandover } from '../serial/state-handover.js';
 import type { ContextParts } from '../services.js';
 import { LinkWindow } from './link-window.js';
@@ -399,7 +398,7 @@ export class GroupRepairs {
     const isNear = nodeId === ownId || this.#dcOf(nodeId) === this.#dcOf(ownId);
     const maxBytes = isNear ? REPAIR_LIMITS.window.nearBytes : Infinity;
     const link = isNear ? nodeId : `dc ${this.#dcOf(nodeId) ?? ''}`;
-    return getOrAdd(this.#windows, link, () => new LinkWindow(clock, maxBytes));
+    return this.#windows.getOrInsertComputed(link, () => new LinkWindow(clock, maxBytes));
   }
 
   #describeAbsent({ owners }: RepairGroup, present: readonly NodeId[]): string {

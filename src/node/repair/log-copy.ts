@@ -12,7 +12,6 @@ import type { PacerEnv } from '../../pacing/pacer.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { utf8Encode } from '../../stdx/bytes.js';
-import { getOrAdd } from '../../stdx/maps.js';
 import { murmur3_x86_32 } from '../../stdx/murmur3.js';
 import { each, type Steps } from '../../stdx/steps.js';
 import { nearestOf, PageSize, writeCopies, type BulkCopyParts } from './bulk-copy.js';
@@ -58,7 +57,7 @@ export class CopiedSlots {
   }
 
   settle(namespace: number, runs: readonly SlotRun[], isFilled: boolean): void {
-    const slots = getOrAdd(this.#slots, namespace, () => new SlotMap());
+    const slots = this.#slots.getOrInsertComputed(namespace, () => new SlotMap());
     for (const run of runs) slots.set(run, isFilled ? FILLED : DECLINED);
   }
 }
@@ -93,7 +92,7 @@ export async function copyLogs<Group extends GainedGroup>(
   await eachAtOnce(shares, LIMITS.sources, async (share) => {
     const error = await new LogCopy(parts, share).run().catch(expected);
     if (error === undefined) return;
-    const failed = getOrAdd(parts.copied.failures, share.source, () => ({ held: 0, count: 0 }));
+    const failed = parts.copied.failures.getOrInsert(share.source, { held: 0, count: 0 });
     if (++failed.count <= LIMITS.attempts) failures.push(error);
     else parts.log.debug('could not copy from the log of a source', { error });
   });
@@ -111,7 +110,7 @@ function* sharesOf<Group extends GainedGroup>(
     const { namespace, owners, gainers = [] } = group;
     const runs = group.runs.filter((run) => copied.isOpen(namespace, run));
     if (runs.length === 0 || gainers.length === 0) return;
-    const target = getOrAdd(targets, `${namespace} ${gainers.join()}`, () => ({
+    const target = targets.getOrInsertComputed(`${namespace} ${gainers.join()}`, () => ({
       gainers,
       partners: gainers.flatMap((nodeId) => partnerOf(nodeId, namespace) ?? []),
     }));
@@ -124,9 +123,9 @@ function* sharesOf<Group extends GainedGroup>(
       const at = sources.reduce((best, other) => (rankOf(other) > rankOf(best) ? other : best));
       const source = old[at]!;
       const fresh = () => ({ source, partner: partners[at]!, groups: [], runs: new Map() });
-      const share = getOrAdd<NodeId, Share<Group>>(shares, source, fresh);
+      const share = shares.getOrInsertComputed(source, fresh);
       if (share.groups.at(-1)?.group !== group) share.groups.push({ group, target });
-      getOrAdd(share.runs, namespace, () => []).push({ from, to, value: share.groups.length });
+      share.runs.getOrInsert(namespace, []).push({ from, to, value: share.groups.length });
     }
   });
   return [...shares.values()];
@@ -228,7 +227,7 @@ class LogCopy<Group extends GainedGroup> {
   #byTarget<T extends Pick<SentCopy, 'dataKey'>>(records: readonly T[]): Map<Target, T[]> {
     const byTarget = new Map<Target, T[]>();
     for (const record of records)
-      getOrAdd(byTarget, this.#groupOf(record.dataKey).target, () => []).push(record);
+      byTarget.getOrInsert(this.#groupOf(record.dataKey).target, []).push(record);
     return byTarget;
   }
 

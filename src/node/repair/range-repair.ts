@@ -20,7 +20,7 @@ import type {
 } from '../../core/repair/repair-messages.js';
 import type { Random } from '../../env/random.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
-import { compareBytes, equalBytes, toHex } from '../../stdx/bytes.js';
+import { compareBytes, equalBytes } from '../../stdx/bytes.js';
 import type { StateHandover } from '../serial/state-handover.js';
 import { CopyTasks } from './copy-tasks.js';
 import { FullPartners } from './full-partners.js';
@@ -449,7 +449,7 @@ export class RangeRepair {
     const lists = await this.#sendToAll(request, 'listed');
     const until = lowestEnd(lists);
     const replicas = lists.map(({ copies, unreadable, watermarkMs, imageMs }) => ({
-      unreadable: new Set(unreadable.map(toHex)),
+      unreadable: new Set(unreadable.map((bytes) => bytes.toHex())),
       copies: upTo(copies, until),
       watermarkMs,
       imageMs,

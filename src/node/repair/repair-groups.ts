@@ -10,7 +10,6 @@ import { RingPieces, type RingPiece } from '../../core/ring/ring-pieces.js';
 import { RING_SIZE, SLOT_SIZE } from '../../core/ring/token.js';
 import { mapped } from '../../pacing/incremental.js';
 import { utf8Encode } from '../../stdx/bytes.js';
-import { getOrAdd } from '../../stdx/maps.js';
 import { murmur3_x86_32 } from '../../stdx/murmur3.js';
 import { allSteps, type Steps } from '../../stdx/steps.js';
 
@@ -122,7 +121,7 @@ export function alikeGroups(
     const { namespace, owners, runs, isMoving = false } = groups[index]!;
     if (alike.size === 0 && runs.length < MAX_RUNS) continue;
     const key = `${namespace} ${owners.join()} ${isMoving}`;
-    if (alike.has(key) || runs.length >= MAX_RUNS) getOrAdd(alike, key, () => []).push(index);
+    if (alike.has(key) || runs.length >= MAX_RUNS) alike.getOrInsert(key, []).push(index);
   }
   return [...alike.values()].filter(({ length }) => length > 1);
 }

@@ -16,7 +16,7 @@ import {
   type RepairJobState,
   type RepairScope,
 } from '../../core/repair/repair-views.js';
-import { fromHex, toHex, utf8Encode } from '../../stdx/bytes.js';
+import { fromHex, utf8Encode } from '../../stdx/bytes.js';
 import type { RangeRepairResult } from './range-result.js';
 import { keptCursor, type RepairCursor } from './repair-cursor.js';
 
@@ -62,7 +62,7 @@ export function encodeRepairJob(job: RepairJobRecord): Uint8Array {
   const { key } = scope;
   const kept = {
     ...job,
-    scope: { ...scope, key: key && toHex(key) },
+    scope: { ...scope, key: key?.toHex() },
     startedAtMs: Math.floor(startedAtMs),
     tookMs: Math.floor(tookMs),
     resumedAtMs: resumedAtMs === undefined ? undefined : Math.floor(resumedAtMs),

@@ -1,7 +1,6 @@
 import { SlotMap, type SlotRun } from '../../core/repair/slot-map.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
 import type { BatchOperation } from '../../env/storage.js';
-import { getOrAdd } from '../../stdx/maps.js';
 import {
   checkServed,
   writeSystemKeys,
@@ -61,7 +60,7 @@ export class RepairTimes {
   oldest(namespace: number, runs: readonly SlotRun[]): number {
     const map = this.#times.get(namespace);
     if (map === undefined) return 0;
-    const known = getOrAdd(this.#oldest, namespace, () => new WeakMap());
+    const known = this.#oldest.getOrInsertComputed(namespace, () => new WeakMap());
     const atMs =
       known.get(runs) ?? runs.reduce((min, run) => Math.min(min, map.lowest(run)), Infinity);
     known.set(runs, atMs);

@@ -6,7 +6,6 @@ import { packLiveness } from '../../core/views/packed-liveness.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import { utf8Encode } from '../../stdx/bytes.js';
 import { crc32c } from '../../stdx/crc32c.js';
-import { getOrAdd } from '../../stdx/maps.js';
 import type { LivenessService, MetadataService } from '../services.js';
 import type { RouterTable } from './router-table.js';
 
@@ -103,7 +102,7 @@ const hashes = new WeakMap<readonly Member[], number>();
 
 /** Returns a fingerprint of the members' ids and their order. */
 export function membersHash(members: readonly Member[]): number {
-  return getOrAdd(hashes, members, () =>
+  return hashes.getOrInsertComputed(members, () =>
     crc32c(utf8Encode(members.map((one) => one.nodeId).join())),
   );
 }

@@ -8,7 +8,6 @@ import { pause } from '../../env/pause.js';
 import { within } from '../../env/within.js';
 import { nextTurn } from '../../pacing/incremental.js';
 import { byteText } from '../../stdx/byte-text.js';
-import { getOrAdd } from '../../stdx/maps.js';
 import type { ContextParts } from '../services.js';
 import {
   briefReport,
@@ -206,7 +205,7 @@ function resultOf(
     return { report, error: undefined, brokenLinks: reply.brokenLinks, routers };
   const viewOf = (packed: Uint8Array): ReadonlyMap<NodeId, LivenessState> => {
     const key = byteText(packed);
-    return getOrAdd(views, key, () => unpack(packed, members));
+    return views.getOrInsertComputed(key, () => unpack(packed, members));
   };
   const notUp = viewOf(reply.liveness ?? packReportedLiveness(report, members));
   const brokenLinks = reply.brokenLinks?.map(({ members: packed, ...links }) =>

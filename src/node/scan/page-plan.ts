@@ -4,7 +4,6 @@ import type { SlotRun } from '../../core/repair/slot-map.js';
 import type { RingPieces } from '../../core/ring/ring-pieces.js';
 import { SLOT_COUNT, SLOT_SIZE, slotOf } from '../../core/ring/token.js';
 import { SCAN_LIMITS } from '../../core/scan/scan-limits.js';
-import { listAt } from '../../stdx/maps.js';
 import { describeNeed, findUnavailable, unavailable } from '../routing/explain.js';
 import type { PlannedRequest, ReplicaPlanCache } from '../routing/replica-plan-cache.js';
 import type { ReplicaRouter } from '../routing/replica-router.js';
@@ -51,8 +50,8 @@ export function planPage(options: PagePlanOptions, wanted: SlotRun): PagePlan {
       break;
     const to = Math.min(wanted.to, endOfRange(ranges, from));
     for (const nodeId of chosen) {
-      append(listAt(runs, nodeId), { from, to });
-      if (nodeId !== chosen[0]) append(listAt(digestRuns, nodeId), { from, to });
+      append(runs.getOrInsert(nodeId, []), { from, to });
+      if (nodeId !== chosen[0]) append(digestRuns.getOrInsert(nodeId, []), { from, to });
     }
     from = to;
   }

@@ -1,7 +1,6 @@
 import type { ReportedLinks } from '../../core/messages.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { isRefusal, type BrokenLinks } from '../../core/views/link-failures.js';
-import { listAt } from '../../stdx/maps.js';
 import type { Steps } from '../../stdx/steps.js';
 import { presentMembers, type ViewContext } from '../reports/view-context.js';
 
@@ -32,7 +31,7 @@ export function* brokenLinks(context: ViewContext, maxGroups: number): Steps<Bro
   for (const keyOf of GROUPINGS) {
     groups = new Map();
     for (const links of all) {
-      listAt(groups, keyOf(links)).push(links);
+      groups.getOrInsert(keyOf(links), []).push(links);
       if (groups.size > maxGroups && keyOf !== GROUPINGS.at(-1)) break;
     }
     if (groups.size <= maxGroups) break;

@@ -2,7 +2,7 @@ import { createHmac } from 'node:crypto';
 import type { AuditFact, AuditRecord } from '../../core/security/audit-views.js';
 import type { AuditSetting } from '../../core/security/security-state.js';
 import { unmapped } from '../../stdx/address.js';
-import { toHex, utf8DecodeStrict } from '../../stdx/bytes.js';
+import { utf8DecodeStrict } from '../../stdx/bytes.js';
 import { inertJson } from '../../stdx/inert-text.js';
 
 /** A record that waits to be written. */
@@ -25,7 +25,7 @@ export function keyLabel(key: Uint8Array, { keys, secret }: Omit<AuditSetting, '
   if (keys === 'hashed')
     return `hmac:${createHmac('sha256', secret).update(key).digest('hex').slice(0, 32)}`;
   const text = utf8DecodeStrict(key);
-  return clipped(text === undefined ? `hex:${toHex(key.subarray(0, TEXT_MAX))}` : `text:${text}`);
+  return clipped(text === undefined ? `hex:${key.subarray(0, TEXT_MAX).toHex()}` : `text:${text}`);
 }
 
 /** Formats a record as one line of JSON that is safe to print on a terminal. */

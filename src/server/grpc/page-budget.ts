@@ -3,7 +3,6 @@ import { SCAN_LIMITS } from '../../core/scan/scan-limits.js';
 import type { Clock, Timer } from '../../env/clock.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
 import { within } from '../../env/within.js';
-import { Deferred } from '../../stdx/deferred.js';
 import { onAbort } from '../../stdx/on-abort.js';
 
 /** A stream, which holds at most one page. */
@@ -43,7 +42,7 @@ export class PageBudget {
   readonly #shares = new Shares();
   readonly #held = new Map<PageHolder, { readonly bytes: number; readonly sentMs: number }>();
   /** The number of streams bounds these. */
-  readonly #waiting = new Map<PageHolder, Deferred<void>>();
+  readonly #waiting = new Map<PageHolder, PromiseWithResolvers<void>>();
   #timer: Timer | undefined;
 
   constructor(
@@ -70,7 +69,7 @@ export class PageBudget {
   async reserve(holder: PageHolder, waitMs: number, signal: AbortSignal): Promise<boolean> {
     if (signal.aborted) return false;
     if (this.#held.has(holder)) return true;
-    const turn = new Deferred<void>();
+    const turn = Promise.withResolvers<void>();
     this.#waiting.set(holder, turn);
     this.#waitOf(holder).isNewcomer = !this.#fits(holder) && this.#isStuck(holder.owner);
     this.#review();

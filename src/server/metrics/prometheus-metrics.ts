@@ -7,7 +7,6 @@ import type {
   Series,
   SeriesSpec,
 } from '../../env/metrics.js';
-import { getOrAdd } from '../../stdx/maps.js';
 import { BucketCounts, CountedHistogram } from './bucket-counts.js';
 
 /**
@@ -48,7 +47,7 @@ export class PrometheusMetrics implements Metrics {
 
   /** Increments reach the library only at a scrape, because it hashes the labels on every call. */
   counter(spec: MetricSpec): Tally {
-    const family = getOrAdd(this.#tallies, spec.name, () => {
+    const family = this.#tallies.getOrInsertComputed(spec.name, () => {
       const tallies = new Map<string, Tally>();
       const collect = (): void => {
         metric.reset();
@@ -58,7 +57,7 @@ export class PrometheusMetrics implements Metrics {
       return tallies;
     });
     const { labels = {} } = spec;
-    return getOrAdd(family, JSON.stringify(labels), () => new Tally(labels));
+    return family.getOrInsertComputed(JSON.stringify(labels), () => new Tally(labels));
   }
 
   gauge(spec: MetricSpec): { set(value: number): void } {
@@ -69,13 +68,15 @@ export class PrometheusMetrics implements Metrics {
     spec: MetricSpec,
     buckets: readonly number[] = DURATION_BUCKETS,
   ): { observe(value: number): void } {
-    const { series } = getOrAdd(
-      this.#histograms,
+    const { series } = this.#histograms.getOrInsertComputed(
       spec.name,
       () => new CountedHistogram(this.#base(spec)),
     );
     const { labels = {} } = spec;
-    return getOrAdd(series, JSON.stringify(labels), () => new BucketCounts(labels, buckets));
+    return series.getOrInsertComputed(
+      JSON.stringify(labels),
+      () => new BucketCounts(labels, buckets),
+    );
   }
 
   gaugeFrom(spec: MetricSpec, read: () => number): void {
@@ -88,7 +89,7 @@ export class PrometheusMetrics implements Metrics {
 
   counterFrom(spec: Pick<MetricSpec, 'name' | 'help'>, read: () => number): void {
     this.#totals.set(spec.name, read);
-    getOrAdd(this.#counters, spec.name, () => {
+    this.#counters.getOrInsertComputed(spec.name, () => {
       const collect = (): void => {
         metric.reset();
         metric.inc(this.#totals.get(spec.name)?.() ?? 0);
@@ -118,7 +119,7 @@ export class PrometheusMetrics implements Metrics {
   }
 
   #gaugeFamily(spec: MetricSpec): GaugeFamily {
-    return getOrAdd(this.#gauges, spec.name, () => {
+    return this.#gauges.getOrInsertComputed(spec.name, () => {
       const readers: (() => void)[] = [];
       const collect = (): void => {
         for (const read of readers) read();

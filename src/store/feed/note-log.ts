@@ -12,7 +12,6 @@ import { DATA_KEY_HEADER, namespaceOfData, tokenOfData } from '../../core/versio
 import type { NodeEnv } from '../../env/env.js';
 import type { BatchOperation, Storage } from '../../env/storage.js';
 import { assert } from '../../stdx/assert.js';
-import { listAt } from '../../stdx/maps.js';
 import { checkServed, writeSystemKeys } from '../background-store.js';
 import { hasLostData } from '../loss/reset-after-data-loss.js';
 import type { Derivation, RecordChange } from '../record-change.js';
@@ -140,7 +139,7 @@ export class NoteLog implements Derivation {
     for (const change of changes) {
       const feed = feeds.get(namespaceOfData(change.dataKey));
       const note = feed === undefined ? undefined : this.#noteOf(change);
-      if (feed !== undefined && note !== undefined) listAt(byFeed, feed).push(note);
+      if (feed !== undefined && note !== undefined) byFeed.getOrInsert(feed, []).push(note);
     }
     for (const [feed, notes] of byFeed)
       for (let at = 0; at < notes.length; at += FEED_LIMITS.entryNotes)

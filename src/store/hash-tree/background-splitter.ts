@@ -5,7 +5,6 @@ import type { Logger } from '../../env/log.js';
 import { pause } from '../../env/pause.js';
 import type { BatchOperation, RecordStorage } from '../../env/storage.js';
 import { concatBytes, readU48be, writeU48be } from '../../stdx/bytes.js';
-import { Deferred } from '../../stdx/deferred.js';
 import { seal, unseal } from '../system-keys.js';
 import { requestBatch } from './page-scanner.js';
 import type { SpanParts, SpanSplitter } from './span-splitter.js';
@@ -77,7 +76,7 @@ export interface BackgroundSplitterParts extends SpanParts {
 export class BackgroundSplitter {
   readonly #parts: BackgroundSplitterParts;
   readonly #waiting: Set<SlotId>;
-  #woken = new Deferred<void>();
+  #woken = Promise.withResolvers<void>();
   #steps = 0;
 
   constructor(parts: BackgroundSplitterParts) {
@@ -99,7 +98,7 @@ export class BackgroundSplitter {
     signal.addEventListener('abort', () => this.#woken.resolve(), { once: true });
     while (!signal.aborted) {
       if (!this.hasWork) {
-        this.#woken = new Deferred<void>();
+        this.#woken = Promise.withResolvers<void>();
         await this.#woken.promise;
       }
       // Pausing first also keeps the work out of the writer's turn that woke it.

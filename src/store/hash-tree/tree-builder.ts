@@ -3,7 +3,6 @@ import { STORE_LIMITS } from '../../core/store-limits.js';
 import type { Clock } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
 import { pause } from '../../env/pause.js';
-import { Deferred } from '../../stdx/deferred.js';
 import { requestBatch, type PageScanner, type TreeStore } from './page-scanner.js';
 import type { PageId } from './tree-keys.js';
 import type { TreePages } from './tree-pages.js';
@@ -26,7 +25,7 @@ export class TreeBuilder {
   readonly #parts: TreeBuilderParts;
   /** Pages that failed in the current round. */
   readonly #putOff = new Set<PageId>();
-  #woken = new Deferred<void>();
+  #woken = Promise.withResolvers<void>();
 
   constructor(parts: TreeBuilderParts) {
     this.#parts = parts;
@@ -62,7 +61,7 @@ export class TreeBuilder {
     const { pages, signal } = this.#parts;
     if (signal.aborted || pages.firstUnknown() !== undefined) return;
     await this.#woken.promise;
-    this.#woken = new Deferred<void>();
+    this.#woken = Promise.withResolvers<void>();
   }
 
   /** Computes one unknown page. Returns false if none is left. */

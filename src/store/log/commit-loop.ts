@@ -3,7 +3,6 @@ import type { NodeEnv } from '../../env/env.js';
 import type { BatchOperation, Storage } from '../../env/storage.js';
 import { asError } from '../../stdx/as-error.js';
 import { assert, AssertionFailure } from '../../stdx/assert.js';
-import { Deferred } from '../../stdx/deferred.js';
 import { sizeOf } from '../store-writer.js';
 import { seal, sealU48 } from '../system-keys.js';
 import { applyOperation } from './apply-operation.js';
@@ -42,7 +41,7 @@ interface CommitLoopParts {
 interface QueuedWrite extends BackgroundWrite {
   /** Called when the index has caught up with the log and no write is in flight. */
   readonly atRest?: (() => void) | undefined;
-  readonly done: Deferred<void>;
+  readonly done: PromiseWithResolvers<void>;
 }
 
 /**
@@ -59,7 +58,7 @@ export class CommitLoop {
   readonly #queue: QueuedWrite[] = [];
   #isWorking = false;
   #indexedBytes = 0;
-  #idle: Deferred<void> | undefined;
+  #idle: PromiseWithResolvers<void> | undefined;
   #failed: Error | undefined;
 
   constructor(parts: CommitLoopParts) {
@@ -78,7 +77,7 @@ export class CommitLoop {
 
   /** Returns a promise of the moment when no write is left, unless that is now. */
   idle(): Promise<void> | undefined {
-    return this.#isWorking ? (this.#idle ??= new Deferred<void>()).promise : undefined;
+    return this.#isWorking ? (this.#idle ??= Promise.withResolvers<void>()).promise : undefined;
   }
 
   beforeNextSegment(listener: () => void): void {
@@ -88,7 +87,7 @@ export class CommitLoop {
   /** Resolves when the write is durable and in the index. */
   enqueue({ moves, operations, atRest }: Omit<QueuedWrite, 'done'>): Promise<void> {
     if (this.#failed !== undefined) return Promise.reject(this.#failed);
-    const done = new Deferred<void>();
+    const done = Promise.withResolvers<void>();
     this.#queue.push({ moves, operations, atRest, done });
     if (!this.#isWorking) void this.#commitQueued();
     return done.promise;

@@ -21,7 +21,6 @@ import type {
   SweptKind,
 } from '../../env/storage.js';
 import { StoreDamage } from '../../env/store-damage.js';
-import { Deferred } from '../../stdx/deferred.js';
 import { mapped } from '../../stdx/filled.js';
 import { sizeOf } from '../store-writer.js';
 import type { CarriedKeys } from './carried-keys.js';
@@ -84,7 +83,7 @@ export class LogStorage extends LogReads implements RecordStorage, LogUpkeep {
   readonly #collector: Collector;
   readonly #migration: Migration;
   readonly #swept = new SweptValues();
-  readonly #indexDamage = new Deferred<string>();
+  readonly #indexDamage = Promise.withResolvers<string>();
   #onCorrupt: ((dataKey: Uint8Array) => void) | undefined;
 
   constructor(parts: LogStorageParts) {

@@ -1,6 +1,6 @@
 import type { Disk, KeyBounds } from '../../env/storage.js';
 import type { DamagedFile } from '../../env/store-damage.js';
-import { fromHex, toHex, utf8Decode, utf8Encode } from '../../stdx/bytes.js';
+import { fromHex, utf8Decode, utf8Encode } from '../../stdx/bytes.js';
 
 /** The state of the index table check, persisted across restarts. */
 export interface RunNote {
@@ -48,7 +48,7 @@ export async function noteRun(
   disk: Pick<Disk, 'replaceFile'>,
   { state, detail, lost }: RunNote,
 ): Promise<void> {
-  const ranges = lost?.map(({ gte, lt }) => ` ${toHex(gte)}-${toHex(lt)}`).join('');
+  const ranges = lost?.map(({ gte, lt }) => ` ${gte.toHex()}-${lt.toHex()}`).join('');
   const line = `${state} ${detail}`.trimEnd();
   const text = ranges === undefined ? line : `${line}\nlost${ranges}`;
   await disk.replaceFile(RUN_FILE, utf8Encode(`${text}\n`));

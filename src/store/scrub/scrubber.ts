@@ -18,7 +18,6 @@ import type { Disk, LogUpkeep } from '../../env/storage.js';
 import { StoreDamage } from '../../env/store-damage.js';
 import { TaskGroup } from '../../env/task-group.js';
 import { Pacer } from '../../pacing/pacer.js';
-import { toHex } from '../../stdx/bytes.js';
 import { midSentence } from '../../stdx/wording.js';
 import { readCopy, writeSystemKeys, type BackgroundStore } from '../background-store.js';
 import { SHARD_FOLDER } from '../format.js';
@@ -397,7 +396,7 @@ export class Scrubber {
 }
 
 function keyName({ namespace, key }: DataKey): string {
-  return `${namespace} ${toHex(key)}`;
+  return `${namespace} ${key.toHex()}`;
 }
 
 interface ScrubMetrics {

@@ -4,7 +4,7 @@ import type { LogFigures } from '../../core/views/log-views.js';
 import type { TokenSpan } from '../../core/views/storage-views.js';
 import type { KeyRange, Storage, StorageFigures } from '../../env/storage.js';
 import { Pacer, type PacerEnv } from '../../pacing/pacer.js';
-import { compareBytes, fromHex, toHex } from '../../stdx/bytes.js';
+import { compareBytes, fromHex } from '../../stdx/bytes.js';
 import { dataBound } from '../data-range.js';
 import { isRecordKey, RECORD_RANGES } from '../log/record-keys.js';
 import type { StoreEngine } from '../store.js';
@@ -207,7 +207,7 @@ async function* measured(
 function middleOf({ gte, lt }: Cell): Uint8Array | undefined {
   const digits = 2 * HALVED_KEY_BYTES;
   const numberOf = (key: Uint8Array): bigint =>
-    BigInt(`0x${toHex(key).padEnd(digits, '0').slice(0, digits)}`);
+    BigInt(`0x${key.toHex().padEnd(digits, '0').slice(0, digits)}`);
   const middle = (numberOf(gte) + numberOf(lt)) / 2n;
   return middle > numberOf(gte) ? fromHex(middle.toString(16).padStart(digits, '0')) : undefined;
 }

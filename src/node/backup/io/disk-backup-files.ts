@@ -58,7 +58,6 @@ import { nextTurn } from '../../../host/turn.js';
 import { volumeOf } from '../../../host/volume.js';
 import { verifySegment } from '../../../restore/io/verify-segment.js';
 import { errorCode } from '../../../stdx/as-error.js';
-import { toHex } from '../../../stdx/bytes.js';
 import { formatSize } from '../../../stdx/size.js';
 import { LOG_FOLDER, LOG_LIMITS, segmentName } from '../../../store/api/format.js';
 import { copySegment } from './copy-segment.js';
@@ -106,7 +105,7 @@ export class DiskBackupFiles implements BackupFiles {
 
   newId(wallMs: number): string {
     const time = new Date(wallMs).toISOString().slice(0, 19).replaceAll(/[-:]/g, '');
-    return `${time.replace('T', '-')}-${toHex(this.#parts.random.bytes(2))}`;
+    return `${time.replace('T', '-')}-${this.#parts.random.bytes(2).toHex()}`;
   }
 
   async resolve(spec: BackupSpec): Promise<BackupSpec> {

@@ -6,7 +6,6 @@ import { segmentPath } from '../../../host/backup/layout.js';
 import { CHUNK_BYTES, DirectoryStore } from '../../../host/objects/directory-store.js';
 import { forwardReads } from '../../../host/objects/object-reader.js';
 import type { Content } from '../../../host/objects/object-store.js';
-import { Deferred } from '../../../stdx/deferred.js';
 
 interface Upload {
   readonly source: string;
@@ -31,7 +30,7 @@ export async function uploadSegment(
     for await (const chunk of chunks)
       for (let at = 0; at < chunk.length;) {
         const part = chunk.subarray(at, (at += pacer?.step(CHUNK_BYTES) ?? CHUNK_BYTES));
-        const taken = new Deferred<void>();
+        const taken = Promise.withResolvers<void>();
         const rested = paced(part.length, () => taken.promise, isOnDataDisk);
         yield part;
         taken.resolve();

@@ -8,7 +8,6 @@ import {
 } from '../../../core/security/audit-views.js';
 import type { Random } from '../../../env/random.js';
 import type { AuditLog } from '../../../server/audit/audit-log.js';
-import { toHex } from '../../../stdx/bytes.js';
 import type { MetadataService } from '../../services.js';
 
 /** The server side of `Admin.Audit` and `Admin.ChangeAudit`. */
@@ -46,7 +45,7 @@ export function auditCalls({ audit, random, metadata, starting }: AuditCallsPart
         const wanted = { data: data ?? before.data, keys: keys ?? before.keys };
         if (wanted.data === before.data && wanted.keys === before.keys) return undefined;
         // The secret never changes, so that earlier records of a key can still be found.
-        const secret = before.secret ?? toHex(random.bytes(32));
+        const secret = before.secret ?? random.bytes(32).toHex();
         return { kind: 'set-audit', audit: { secret, ...wanted } };
       };
       return settingIn(await service.change(decide, remainingMs, by));

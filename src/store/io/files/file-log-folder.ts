@@ -12,7 +12,6 @@ import { lackedRoom, withLimitAdvice } from '../../../host/full-disk.js';
 import { OpenFiles, WRITES_ARE_SYNCED } from '../../../host/open-files.js';
 import { beginIo, trackIo } from '../../../host/pending-io.js';
 import { errorCode, errorMessage } from '../../../stdx/as-error.js';
-import { Deferred } from '../../../stdx/deferred.js';
 import type { Eventually } from '../../../stdx/eventually.js';
 import { InlineReads } from './inline-reads.js';
 
@@ -40,7 +39,7 @@ export class FileLogFolder implements LogFolder {
   #open = true;
   #changing = 0;
   #nextStatMs = 0;
-  #idle: Deferred<void> | undefined;
+  #idle: PromiseWithResolvers<void> | undefined;
 
   private constructor(path: string, closed: () => void, readFiles: number) {
     this.#path = path;
@@ -212,7 +211,7 @@ export class FileLogFolder implements LogFolder {
   async close(): Promise<void> {
     if (!this.#open) return;
     this.#open = false;
-    if (this.#changing > 0) await (this.#idle = new Deferred()).promise;
+    if (this.#changing > 0) await (this.#idle = Promise.withResolvers()).promise;
     await this.#files.close();
     await this.#removed.close();
     this.#closed();

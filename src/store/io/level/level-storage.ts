@@ -16,7 +16,6 @@ import { syncDirectory } from '../../../host/directories.js';
 import { findingCompactor } from '../../../host/compactor-priority.js';
 import { isIoLate, trackCompaction } from '../../../host/pending-io.js';
 import { sharedDelayMs } from '../../../host/system-clock.js';
-import { Deferred } from '../../../stdx/deferred.js';
 import type { Eventually } from '../../../stdx/eventually.js';
 import { TaskQueue } from '../../../stdx/task-queue.js';
 import { CompactionSteps } from './compaction-steps.js';
@@ -88,7 +87,7 @@ export class LevelStorage implements Storage {
   readonly #options: StorageOptions;
   readonly #closing = new AbortController();
   /** Set from when LevelDB is closed for a reopening until it has all writes again. */
-  #reopening: Deferred<void> | undefined;
+  #reopening: PromiseWithResolvers<void> | undefined;
   #reopenings = 0;
   #unlocked: Promise<unknown> | undefined;
   #isFollowing = false;
@@ -195,7 +194,7 @@ export class LevelStorage implements Storage {
     const lacksRoom = lackedRoom(error) !== undefined;
     try {
       await outlastShortage(this.#path, this.#closing.signal, async () => {
-        this.#reopening ??= new Deferred();
+        this.#reopening ??= Promise.withResolvers();
         this.#reopenings += 1;
         // Its own compactions may have filled the disk, with replaced tables and unfinished ones.
         if (lacksRoom) await this.#refresh();

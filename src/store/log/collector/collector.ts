@@ -7,7 +7,6 @@ import type { LogFolder, LogRoom } from '../../../env/storage.js';
 import { TaskGroup } from '../../../env/task-group.js';
 import { Pacer } from '../../../pacing/pacer.js';
 import { asError } from '../../../stdx/as-error.js';
-import { Deferred } from '../../../stdx/deferred.js';
 import { onAbort } from '../../../stdx/on-abort.js';
 import { SpareBuffer } from '../../../stdx/spare-buffer.js';
 import { sealU48 } from '../../system-keys.js';
@@ -97,12 +96,12 @@ export class Collector {
   readonly #parts: CollectorParts;
   readonly #tasks: TaskGroup;
   readonly #figures = { freedSegments: 0, movedBytes: 0, freedBytes: 0 };
-  readonly #reclaims = new Map<Reclaim, Deferred<void>>();
+  readonly #reclaims = new Map<Reclaim, PromiseWithResolvers<void>>();
   readonly #index: IndexCompaction;
   readonly #throttle: WriteThrottle;
   readonly #pacer: Pacer;
   readonly #bitmaps = new SpareBuffer();
-  #sleeping: Deferred<void> | undefined;
+  #sleeping: PromiseWithResolvers<void> | undefined;
   #wakeAt = { garbageBytes: 0, logBytes: 0, ms: 0 };
   #isThrottling = false;
   #turn: Work['kind'] = 'sleep';
@@ -187,7 +186,7 @@ export class Collector {
   async reclaim(below: number, signal: AbortSignal, converts = false): Promise<void> {
     if (signal.aborted || this.#tasks.isStopping()) return;
     const reclaim = { below, converts };
-    const done = new Deferred<void>();
+    const done = Promise.withResolvers<void>();
     const forget = onAbort(signal, () => this.#endReclaim(reclaim));
     this.#reclaims.set(reclaim, done);
     this.look();
@@ -285,7 +284,7 @@ export class Collector {
       logBytes: table.totals.bytes + unmeasuredBytes,
       ms: env.clock.monotonicMs() + RETRY_MS,
     };
-    this.#sleeping = new Deferred();
+    this.#sleeping = Promise.withResolvers();
     await this.#sleeping.promise;
     this.#sleeping = undefined;
   }

@@ -1,5 +1,4 @@
 import type { Clock } from '../../../env/clock.js';
-import { Deferred } from '../../../stdx/deferred.js';
 
 /**
  * The longest that one batch waits, with ample space and with none. The clock ceiling shares those
@@ -16,7 +15,7 @@ export class WriteThrottle {
   /** How far the collector may be ahead or behind. */
   readonly #maxBytes: number;
   #creditBytes = 0;
-  #waiting: Deferred<void> | undefined;
+  #waiting: PromiseWithResolvers<void> | undefined;
   #batchBytes = Infinity;
 
   constructor(clock: Pick<Clock, 'after'>, maxBytes: number) {
@@ -43,7 +42,7 @@ export class WriteThrottle {
     // Cap the debt before charging this batch, so that a batch of large values is charged in full.
     this.#creditBytes = Math.max(-this.#maxBytes, this.#creditBytes) - costBytes;
     if (this.#creditBytes >= 0) return undefined;
-    const waiting = (this.#waiting ??= new Deferred());
+    const waiting = (this.#waiting ??= Promise.withResolvers());
     const waitMs = WAIT_MS.min + (WAIT_MS.max - WAIT_MS.min) * shortage * shortage;
     const timer = this.#clock.after(waitMs, () => {
       if (shortage > 0) this.#batchBytes = Math.max(1, Math.min(this.#batchBytes, bytes) / 2);

@@ -1,6 +1,6 @@
 import type { Disk, KeyBounds, Storage } from '../../../env/storage.js';
 import { StoreDamage } from '../../../env/store-damage.js';
-import { compareBytes, concatBytes, fromHex, toHex } from '../../../stdx/bytes.js';
+import { compareBytes, concatBytes, fromHex } from '../../../stdx/bytes.js';
 import { ItemBuffer } from '../../../stdx/sort/item-buffer.js';
 import { RunMerge, type RunCursor } from '../../../stdx/sort/run-merge.js';
 import { isEmpty } from '../../is-empty.js';
@@ -267,7 +267,7 @@ class Rebuild {
       await this.#writer.write();
       if (runs.length === 0 || !this.#writer.isSaveDue) return;
       const files = runs.map(({ bytes }, at) => ({ bytes, position: readers[at]!.position }));
-      await this.#save({ runs: files, after: toHex(key) });
+      await this.#save({ runs: files, after: key.toHex() });
       const doneBytes = files.reduce((sum, { position }) => sum + position, 0);
       if (next === undefined) progress.reach(doneBytes, totalBytes);
     });
@@ -320,7 +320,7 @@ class Rebuild {
         this.#writer.count(this.#table, key, value);
         this.#writer.noteWork(key.length + value.length);
         if (this.#writer.isSaveDue) {
-          await this.#save({ after: toHex(key) });
+          await this.#save({ after: key.toHex() });
           progress.reach(await index.approximateSize({ gte: NO_VALUE, lt: key }), totalBytes);
         } else if (this.#writer.isFull) await this.#writer.write();
       }

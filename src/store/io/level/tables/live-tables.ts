@@ -4,7 +4,6 @@ import { KvError } from '../../../../core/errors.js';
 import { StoreDamage } from '../../../../env/store-damage.js';
 import { withDescriptor } from '../../../../host/descriptors.js';
 import { unlessMissing } from '../../../../host/file-errors.js';
-import { Deferred } from '../../../../stdx/deferred.js';
 import { TaskQueue } from '../../../../stdx/task-queue.js';
 import { FileDamage, PART_BYTES } from './file-check.js';
 import { Manifest, tableName, type ListedTable } from './manifest.js';
@@ -64,7 +63,7 @@ export class LiveTables {
   #closing: Promise<unknown> = Promise.resolve();
   /** The size of the dropped tables whose files are being closed. */
   #closingBytes = 0;
-  #unread: Deferred<void> | undefined;
+  #unread: PromiseWithResolvers<void> | undefined;
   #isStopped = false;
   /** After a failed reopening, the MANIFEST that is open may list deleted tables. */
   #isStale = false;
@@ -146,7 +145,7 @@ export class LiveTables {
   async close(): Promise<void> {
     this.#isStopped = true;
     await Promise.all([this.#refreshes.settled, this.#loading]);
-    this.#unread = new Deferred();
+    this.#unread = Promise.withResolvers();
     this.#install(new TableSet([]), [...this.#tables.values()]);
     await this.#unread.promise;
     await Promise.all([this.#closing, this.#file.close()]);
