@@ -63,21 +63,18 @@ A change that could lose or revive data is refused. The hint window must stay sh
     const values: Record<string, string> = {};
     for (const name of SETTING_NAMES) if (flags[name] !== undefined) values[name] = flags[name];
     const sets = parseEdits(values).size > 0;
-    const { cluster, viewedFrom, noWayBack, ...view } = await this.withClient(
-      flags,
-      async (client) => {
-        const described = await client.describe();
-        const send = (isTrial: boolean) =>
-          client.askNode(describedEndpoint(described), (node, ms) => {
-            return node.settings({ values, dryRun: isTrial }, ms);
-          });
-        if (!Object.keys(DELETED).some((name) => name in values)) return await send(dryRun);
-        // A dry run comes first: a refused change needs no warning.
-        const tried = await send(true);
-        await warnOfLosses(this, tried.settings.flatMap(lossOf), flags);
-        return dryRun ? tried : await send(false);
-      },
-    );
+    const { cluster, viewedFrom, ...view } = await this.withClient(flags, async (client) => {
+      const described = await client.describe();
+      const send = (isTrial: boolean) =>
+        client.askNode(describedEndpoint(described), (node, ms) => {
+          return node.settings({ values, dryRun: isTrial }, ms);
+        });
+      if (!Object.keys(DELETED).some((name) => name in values)) return await send(dryRun);
+      // A dry run comes first: a refused change needs no warning.
+      const tried = await send(true);
+      await warnOfLosses(this, tried.settings.flatMap(lossOf), flags);
+      return dryRun ? tried : await send(false);
+    });
     const changes = view.settings
       .filter(({ name }) => name in values)
       .map(({ name, previous, value }) =>
@@ -89,10 +86,7 @@ A change that could lose or revive data is refused. The hint window must stay sh
       cluster,
       viewedFrom,
       result: { dryRun, ...view },
-      warnings: [
-        ...(noWayBack === undefined ? [] : [{ code: 'KV_NO_WAY_BACK', message: noWayBack }]),
-        ...behindWarnings(view.behind, 'may use the old settings until then'),
-      ],
+      warnings: behindWarnings(view.behind, 'may use the old settings until then'),
       text: (options) => {
         if (!sets) return document(renderTable(COLUMNS, view.settings, options));
         return this.quiet ? '' : document([...changes, ...view.notes]);

@@ -2,8 +2,36 @@ import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
 import { settingRefused } from '../../core/metadata/setting-changes.js';
 import { purgeAges } from '../../core/repair/cut-offs.js';
+import { HINT_RESPITE_MS } from '../../core/repair/forgotten-age.js';
+import { purgePolicyOf } from '../../core/repair/purge-policy.js';
 import type { ClusterSettings } from '../../core/settings.js';
 import { namesText } from '../../stdx/wording.js';
+
+const SHORTER_GRACE_RISK =
+  'may hold hints that would revive deleted keys under a shorter tombstone-grace';
+
+/** Says what an absent node would endanger, if this change needs all nodes to be present. */
+export function riskOfAbsence(before: ClusterSettings, after: ClusterSettings): string | undefined {
+  if (after.hintWindowMs < before.hintWindowMs)
+    return 'a shorter hint-window could drop the only copy of a write';
+  if (after.finishedFormat !== before.finishedFormat) return 'may still run an earlier release';
+  if (purgePolicyOf(after).isEarly && !purgePolicyOf(before).isEarly)
+    return 'may hold hints that would revive expired keys';
+  return after.graceMs < before.graceMs ? SHORTER_GRACE_RISK : undefined;
+}
+
+/** Returns the age of the oldest hint that is sure to survive this change, if the change can drop hints. */
+export function oldestSafeHintMs(
+  before: ClusterSettings,
+  after: ClusterSettings,
+): number | undefined {
+  const { isEarly, forgottenAgeMs } = purgePolicyOf(before);
+  // Without the early purge, a hint's version may be far older than the hint.
+  if (!isEarly && purgePolicyOf(after).forgottenAgeMs < forgottenAgeMs)
+    return Math.min(HINT_RESPITE_MS, after.hintWindowMs) / 2;
+  // A hint keeps at least half of the new window for its delivery.
+  return after.hintWindowMs < before.hintWindowMs ? after.hintWindowMs / 2 : undefined;
+}
 
 /** Whether a namespace keeps any tombstones for longer under other settings or options. */
 export function keepsLonger(
@@ -35,7 +63,7 @@ export function refuseUnseenPurges(
 
 /** @throws KvError KV_SETTING_REFUSED if any node is away */
 export function refuseShorterGrace(away: readonly string[]): void {
-  refuseAway(away, 'may hold hints that would revive deleted keys under a shorter tombstone-grace');
+  refuseAway(away, SHORTER_GRACE_RISK);
 }
 
 /** @throws KvError KV_SETTING_REFUSED if any node is away */

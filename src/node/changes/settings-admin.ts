@@ -11,10 +11,7 @@ import {
   settingText,
   type SettingEdits,
 } from '../../core/metadata/setting-changes.js';
-import { formatOf } from '../../core/metadata/metadata-format.js';
-import { wayBackNotice } from '../../core/releases.js';
 import { isGraceOverruled } from '../../core/repair/cut-offs.js';
-import { HINT_RESPITE_MS } from '../../core/repair/forgotten-age.js';
 import { purgePolicyOf } from '../../core/repair/purge-policy.js';
 import type { Requester } from '../../core/security/requester.js';
 import { SETTING_NAMES, settingOf, SETTINGS, type ClusterSettings } from '../../core/settings.js';
@@ -25,7 +22,13 @@ import { namesText } from '../../stdx/wording.js';
 import { joinedView } from '../joined-view.js';
 import { membersBehind } from '../reports/members-behind.js';
 import type { ContextParts } from '../services.js';
-import { keepsLonger, refuseAway, refuseShorterGrace, refuseUnseenPurges } from './grace-change.js';
+import {
+  keepsLonger,
+  oldestSafeHintMs,
+  refuseAway,
+  refuseUnseenPurges,
+  riskOfAbsence,
+} from './grace-change.js';
 import type { NamespaceAdminParts } from './namespace-admin.js';
 
 export interface SettingsAdminParts
@@ -64,17 +67,12 @@ export class SettingsAdmin {
     // A node that is behind could take a change for one that has already been made.
     if (edits.size > 0) await metadata.syncWithVoters(attempt.leftMs());
     const view = joinedView(metadata);
-    const { settings: before, minFormat } = view.metadata;
+    const before = view.metadata.settings;
     const wanted = this.#edit(view, edits);
     if (wanted === before) return this.#viewOf(view, before, before);
     if (call.dryRun) {
       await this.#checkMembers(view, wanted, attempt);
-      const noWayBack = wayBackNotice(
-        'metadata',
-        minFormat,
-        formatOf({ kind: 'set-settings', settings: wanted }),
-      );
-      return { noWayBack, ...this.#viewOf(view, before, wanted) };
+      return this.#viewOf(view, before, wanted);
     }
     const changed = await (wanted.graceMs > before.hintWindowMs
       ? this.#commit(edits, attempt)
@@ -87,7 +85,6 @@ export class SettingsAdmin {
   async #finishUpgrade(attempt: Attempt): Promise<SettingsView> {
     const { metadata, hlc } = this.#parts;
     const decide = (view: ClusterView): Promise<MetadataChange> | undefined => {
-      if (!hlc.isCompared()) throw unconfirmedClock('cannot finish the upgrade');
       const settings = finishUpgrade(view.metadata.settings, Math.floor(hlc.versionMs()));
       if (settings === view.metadata.settings) return undefined;
       return this.#checkMembers(view, settings, attempt).then(() => ({
@@ -143,26 +140,13 @@ export class SettingsAdmin {
   /** Refuses a change that is unsafe while some nodes keep the former settings, or hold old hints. */
   async #checkMembers(view: ClusterView, after: ClusterSettings, attempt: Attempt): Promise<void> {
     const { settings: before, namespaces } = view.metadata;
-    const from = purgePolicyOf(before);
-    const to = purgePolicyOf(after);
-    const dropsHints = after.hintWindowMs < before.hintWindowMs;
-    const finishes =
-      to.hasExpiryCutOff !== from.hasExpiryCutOff || after.finishedFormat !== before.finishedFormat;
-    const isSame = to.forgottenAgeMs === from.forgottenAgeMs && after.graceMs === before.graceMs;
-    if (isSame && !dropsHints && !finishes) return;
-    const away = await this.#behind(view, attempt);
-    if (dropsHints) refuseAway(away, 'a shorter hint-window could drop the only copy of a write');
-    if (finishes) refuseAway(away, 'may still run an earlier release');
-    if (to.isEarly && !from.isEarly)
-      refuseAway(away, 'may hold hints that would revive expired keys');
-    if (after.graceMs < before.graceMs) refuseShorterGrace(away);
-    const longer = namespaces.filter((one) => keepsLonger([before, one], [after, one]));
-    refuseUnseenPurges(view, away, longer);
-    // Without the early purge, a hint's version may be far older than the hint.
-    if (!from.isEarly && to.forgottenAgeMs < from.forgottenAgeMs)
-      await this.#refuseHints(view, Math.min(HINT_RESPITE_MS, after.hintWindowMs) / 2);
-    // A hint keeps at least half of the new window for its delivery.
-    else if (dropsHints) await this.#refuseHints(view, after.hintWindowMs / 2);
+    const risk = riskOfAbsence(before, after);
+    const keptLonger = namespaces.filter((one) => keepsLonger([before, one], [after, one]));
+    if (risk !== undefined) refuseAway(await this.#behind(view, attempt), risk);
+    else if (keptLonger.length > 0)
+      refuseUnseenPurges(view, await this.#behind(view, attempt), keptLonger);
+    const maxAgeMs = oldestSafeHintMs(before, after);
+    if (maxAgeMs !== undefined) await this.#refuseHints(view, maxAgeMs);
   }
 
   /** @throws KvError KV_SETTING_REFUSED if any node holds a hint that is older than `maxAgeMs` */

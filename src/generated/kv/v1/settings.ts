@@ -34,7 +34,7 @@ export interface SettingsResponse {
   readonly behind: readonly string[];
   /** What the change means for stored data. */
   readonly notes: readonly string[];
-  /** In a dry run, the notice that the change would rule out a downgrade. */
+  /** Never set, because no change of a setting rules out a downgrade. */
   readonly noWayBack?: string | undefined;
 }
 
