@@ -76,7 +76,12 @@ export const ALERTS = {
   },
   KV_MIXED_RELEASES: {
     means: 'The nodes run different versions of kv.',
-    next: 'Finish the upgrade, one node at a time.',
+    next: 'Upgrade the remaining nodes, one at a time.',
+    degrades: 'never',
+  },
+  KV_UPGRADE_UNFINISHED: {
+    means: 'The nodes are upgraded, but the new features wait, so that you can still go back.',
+    next: 'Finish the upgrade once you have decided to stay.',
     degrades: 'never',
   },
   KV_RACK_DIFFERS: {

@@ -42,7 +42,9 @@ export function refuseUnfinished(): KvError {
 }
 
 /** Returns that refusal if a node with these formats runs the previous release, unfinished. */
-export function refuseUnfinishedNode(formats: Formats | undefined): KvError | undefined {
+export function refuseUnfinishedNode(
+  formats: Omit<Formats, 'data'> | undefined,
+): KvError | undefined {
   const isUnfinished =
     formats?.metadata === PREVIOUS.metadata && formats.metadataInUse < OLDEST_SERVED_FORMAT;
   return isUnfinished ? refuseUnfinished() : undefined;

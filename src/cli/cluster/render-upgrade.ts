@@ -1,4 +1,4 @@
-import { FINISHED_FORMAT } from '../../core/features.js';
+import { refuseUnfinishedNode } from '../../core/releases.js';
 import { migrationText } from '../../core/views/log-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { wrapText } from '../../host/text-width.js';
@@ -16,6 +16,8 @@ import {
   type UpgradeNode,
   type UpgradeView,
 } from './upgrade-view.js';
+
+const FINISH = 'kv cluster upgrade --finish';
 
 const COLUMNS: readonly Column<UpgradeNode>[] = [
   { title: '  NODE', cell: ({ name, state }) => `${stateMark(state)} ${name}` },
@@ -92,28 +94,35 @@ export function renderUpgrade(
 }
 
 function nextCommands(view: UpgradeView, done: number): readonly string[] {
-  if (view.complete) return isUnfinished(view) ? ['kv cluster upgrade --finish'] : [];
+  if (view.complete) return view.finished ? [] : [FINISH];
+  if (unfinishedBefore(view) !== undefined) return [FINISH];
   return [done < view.nodes.length ? 'kv cluster restart --dry-run' : 'kv storage show'];
 }
 
-/** Whether all nodes could use every feature, but the cluster still keeps its way back. */
-function isUnfinished({ targetFormat, formatInUse }: UpgradeView): boolean {
-  return targetFormat >= FINISHED_FORMAT && (formatInUse ?? 0) < FINISHED_FORMAT;
+/** Returns a node that runs the previous release, if the upgrade to that release is not finished. */
+function unfinishedBefore({ nodes, formatInUse }: UpgradeView): UpgradeNode | undefined {
+  return nodes.find(({ metadataFormat }) =>
+    refuseUnfinishedNode({ metadata: metadataFormat ?? 0, metadataInUse: formatInUse ?? 0 }),
+  );
 }
 
-function featureText({ waitsFor, unconfirmed }: UpgradeFeature): string {
-  const perhaps = namesText(unconfirmed);
-  if (waitsFor.length === 0) return perhaps === '' ? 'available' : `not confirmed by ${perhaps}`;
-  return `waiting for ${namesText(waitsFor)}${perhaps === '' ? '' : `, and perhaps ${perhaps}`}`;
+function featureText({ available, waitsFor, unconfirmed }: UpgradeFeature): string {
+  if (available) return 'available';
+  const awaited = waitsFor.length === 0 ? 'the finish' : namesText(waitsFor);
+  const perhaps = unconfirmed.length === 0 ? '' : `, and perhaps for ${namesText(unconfirmed)}`;
+  return `waiting for ${awaited}${perhaps}`;
 }
 
 function nextStep(view: UpgradeView, { ranges }: StatusView): string {
   const { nodes, targetRelease } = view;
-  if (view.complete && isUnfinished(view))
+  if (view.complete && !view.finished)
     return 'The upgrade is complete on every node. Until you finish it, you can go back, and the new features wait.';
   const silent = namesText(namesOf(nodes, ({ upgrade }) => upgrade === 'unknown'));
   if (silent !== '')
     return `No response from ${silent}. Stop no other node without checking that it is safe.`;
+  const earlier = unfinishedBefore(view);
+  if (earlier !== undefined)
+    return `Next: finish the upgrade to kv ${earlier.release}, before you restart any node with kv ${targetRelease}.`;
   const next = nodes.find(({ upgrade }) => upgrade === 'needed');
   if (next === undefined) return migrationStep(nodes) ?? 'The upgrade is complete.';
   const wait = ranges.degraded + ranges.noQuorum > 0 ? 'wait for all replicas, then ' : '';

@@ -28,6 +28,9 @@ export interface UpgradeNode extends Pick<NodeView, 'name' | 'state'> {
 export interface UpgradeFeature {
   readonly feature: string;
   readonly title: string;
+  /** Whether the cluster has finished an upgrade to the feature's format. */
+  readonly available: boolean;
+  /** Nodes that are too old. */
   readonly waitsFor: readonly string[];
   /** Nodes that did not respond and may be too old. */
   readonly unconfirmed: readonly string[];
@@ -46,6 +49,8 @@ interface Downgrade {
 export interface UpgradeView {
   /** Every node responds, runs the newest version and has migrated its data. */
   readonly complete: boolean;
+  /** The cluster uses `targetFormat`, so that no feature waits. */
+  readonly finished: boolean;
   /** The newest version of any node, or the wanted one. */
   readonly targetRelease: string;
   /** The newest metadata format of any node, or that of the wanted version. */
@@ -91,6 +96,7 @@ export function upgradeView(
   const features = Object.entries(FEATURES).map(([feature, { format, title }]) => ({
     feature,
     title,
+    available: (formatInUse ?? 0) >= format,
     waitsFor: namesOf(nodes, ({ metadataFormat }) => (metadataFormat ?? format) < format),
     unconfirmed: (formatInUse ?? 0) >= format ? [] : namesOf(nodes, isUnknown),
   }));
@@ -107,7 +113,17 @@ export function upgradeView(
   const complete = nodes.every(
     ({ upgrade, migration }) => upgrade === 'done' && migration === undefined,
   );
-  return { complete, targetRelease, targetFormat, formatInUse, nodes, features, downgrades };
+  const finished = (formatInUse ?? 0) >= targetFormat;
+  return {
+    complete,
+    finished,
+    targetRelease,
+    targetFormat,
+    formatInUse,
+    nodes,
+    features,
+    downgrades,
+  };
 }
 
 function compareReleases(a: string, b: string): number {

@@ -17,6 +17,7 @@ import { problemsText } from '../../cli/restart/stop-safety.js';
 import { takeSurvey } from '../../cli/restart/survey.js';
 import { OUTAGE_FLAG, withCluster } from '../../cli/restart/with-cluster.js';
 import { badUsage, ERRORS } from '../../core/errors.js';
+import { refuseUnfinishedNode } from '../../core/releases.js';
 import { countOf, namesText } from '../../stdx/wording.js';
 
 const STEP_MS = { usual: 10 * 60_000, max: 24 * 3_600_000 };
@@ -87,6 +88,10 @@ The run stops at the first failure (exit 75) or timeout (124). Run it again, on 
         restart: (nodes) => runStepCommand(command, nodes, parts),
       };
       const survey = await takeSurvey(parts.cluster);
+      // The first upgraded node would refuse to start, so stop none.
+      const { formats } = await parts.cluster.use((client) => client.describe());
+      const refusal = refuseUnfinishedNode(formats);
+      if (refusal !== undefined) throw refusal;
       const restart = new RollingRestart(parts, survey);
       const view = await (dryRun ? restart.preview() : restart.run());
       const message = `down, and therefore left out: ${namesText(view.down)}; to accept that, name them in --skip`;

@@ -1,7 +1,7 @@
 import { Flags } from '@oclif/core';
 import { ClientCommand } from '../../cli/client-command.js';
 import { fetchFormats } from '../../cli/cluster/fetch-formats.js';
-import { finishUpgrade } from '../../cli/cluster/finish-upgrade.js';
+import { checkFinished, finishUpgrade } from '../../cli/cluster/finish-upgrade.js';
 import { renderUpgrade } from '../../cli/cluster/render-upgrade.js';
 import { upgradeView } from '../../cli/cluster/upgrade-view.js';
 import { EXIT } from '../../cli/errors/exit-codes.js';
@@ -13,7 +13,7 @@ import { quoted } from '../../stdx/nearest.js';
 export default class ClusterUpgrade extends ClientCommand {
   static override readonly summary = 'show the progress of a rolling upgrade';
 
-  static override readonly description = `Shows what each node runs, which features wait for the last node, and whether you can go back. To upgrade, install the new version and use \`kv cluster restart\`. Only --finish changes something.
+  static override readonly description = `Shows what each node runs, which features wait, and whether you can go back. To upgrade, install the new version, use \`kv cluster restart\`, and then --finish. Only --finish changes something.
 
 A node is upgraded if it runs the version of this command, or of --to, and no other node runs a newer one. METADATA is the newest metadata format that a node supports, and DATA is the format of its directory.`;
 
@@ -47,6 +47,7 @@ A node is upgraded if it runs the version of this command, or of --to, and no ot
     if (flags.finish) await this.withClient(flags, finishUpgrade);
     const { status, responses, missing } = await this.withClient(flags, fetchFormats);
     const view = upgradeView(status.nodes, responses, flags.to ?? this.config.version);
+    if (flags.finish) checkFinished(view);
     await this.print({
       cluster: status.cluster,
       viewedFrom: status.viewedFrom,

@@ -3,6 +3,7 @@ import {
   unfinishedByNode,
   unfinishedRestore,
 } from '../../core/backup/restore-state.js';
+import { FINISHED_FORMAT } from '../../core/features.js';
 import { LIMITS } from '../../core/limits.js';
 import type { ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
 import { awaitingNodes } from '../../core/metadata/initial-nodes.js';
@@ -221,21 +222,25 @@ function clusterAlerts(context: ViewContext, nodes: readonly NodeView[]): AlertV
       alert('warn', 'KV_RING_DISAGREES', { node: undefined, message, hints: ['kv ring show'] }),
     );
   }
-  const releases = new Set(nodes.flatMap((node) => releaseOf(context, node) ?? []));
-  if (releases.size > 1) {
-    const message = `nodes run different versions of kv: ${[...releases].sort().join(', ')}`;
-    alerts.push(
-      alert('warn', 'KV_MIXED_RELEASES', {
-        node: undefined,
-        message,
-        hints: ['kv cluster upgrade'],
-      }),
-    );
-  }
+  alerts.push(...upgradeAlerts(context, nodes));
   const waiting = awaitingNodes(metadata);
   if (waiting === undefined) return [...alerts, ...copiesAlerts(metadata)];
   const { message, hints } = waiting;
   return [...alerts, alert('bad', 'KV_AWAITING_NODES', { node: undefined, message, hints })];
+}
+
+/** Alerts on an upgrade until it is finished, with its next step. */
+function upgradeAlerts(context: ViewContext, nodes: readonly NodeView[]): AlertView[] {
+  const releases = new Set(nodes.flatMap((node) => releaseOf(context, node) ?? []));
+  if (releases.size > 1) {
+    const message = `nodes run different versions of kv: ${[...releases].sort().join(', ')}`;
+    const hints = ['kv cluster upgrade'];
+    return [alert('warn', 'KV_MIXED_RELEASES', { node: undefined, message, hints })];
+  }
+  if (context.view.metadata.settings.finishedFormat === FINISHED_FORMAT) return [];
+  const message = 'the upgrade is not finished: its new features wait, and you can still go back';
+  const hints = ['kv cluster upgrade --finish'];
+  return [alert('warn', 'KV_UPGRADE_UNFINISHED', { node: undefined, message, hints })];
 }
 
 /** Returns the version that a node reports, or else the one that it gossips while it is up. */

@@ -71,12 +71,22 @@ describe('a cluster that starts on older data', () => {
   });
 });
 
-it('an upgrade cannot be finished while a node is down', async () => {
+it('status shows an unfinished upgrade until the finish, which needs every node', async () => {
   cluster = await ChangingCluster.of(3, 1, (one) => {
     one.settings = { ...NEW_CLUSTER_SETTINGS, finishedFormat: OLDEST_SERVED_FORMAT };
   });
+  const status = () => cluster.run(cluster.at('n2').node.admin.status());
+  await cluster.untilVotersChosen();
+  expect(await status()).toMatchObject({
+    health: 'HEALTHY',
+    alerts: [{ code: 'KV_UPGRADE_UNFINISHED', hints: ['kv cluster upgrade --finish'] }],
+  });
   await cluster.lose('n3');
   expect(await cluster.failure(finish())).toMatchObject({ code: 'KV_SETTING_REFUSED' });
+  await cluster.start('n3');
+  await cluster.run(finish());
+  await cluster.scheduler.advance(5_000);
+  expect((await status()).alerts).toEqual([]);
 });
 
 describe('a rolling upgrade from an unfinished one', () => {

@@ -10,7 +10,7 @@ import { EARLIER_RELEASES } from '../../../../src/core/releases.js';
 import { PLAIN_OPTIONS } from '../../../support/cli/plain-options.js';
 import { STATUS } from '../../../support/views/every-field.js';
 
-const NEW = { metadata: METADATA_FORMAT, data: 2, metadataInUse: 4 };
+const NEW = { metadata: METADATA_FORMAT, data: 2, metadataInUse: 12 };
 const [{ release: LAST }] = EARLIER_RELEASES;
 const DOWN = undefined;
 
@@ -24,8 +24,27 @@ function viewOf(...nodes: readonly (Omit<NodeFormats, 'nodeId'> | undefined)[]):
 
 describe('the progress of an upgrade', () => {
   it('lets each feature wait only for the nodes that lack it', () => {
-    const { features } = viewOf(NEW, { metadata: 10, data: 2 });
+    const { features } = viewOf(NEW, { metadata: 12, data: 2 });
     expect(features.at(-1)?.waitsFor).toEqual(['n2']);
+  });
+
+  it.each([
+    [12, false, 'waiting for the finish'],
+    [METADATA_FORMAT, true, 'available'],
+  ])('lists the new features truly at format %i', (metadataInUse, available, text) => {
+    const view = viewOf({ ...NEW, metadataInUse });
+    expect(view).toMatchObject({ complete: true, finished: available });
+    expect(view.features.at(-1)).toMatchObject({ available });
+    const shown = renderUpgrade(view, STATUS, PLAIN_OPTIONS);
+    expect(shown).toMatch(new RegExp(`whole namespace +${text}`));
+    expect(shown.includes('kv cluster upgrade --finish')).toBe(!available);
+  });
+
+  it('asks for the finish of the previous upgrade before any restart', () => {
+    const view = viewOf({ metadata: 12, metadataInUse: 11, data: 2 });
+    const shown = renderUpgrade(view, STATUS, PLAIN_OPTIONS);
+    expect(shown).toContain('kv cluster upgrade --finish');
+    expect(shown).not.toContain('kv cluster restart');
   });
 
   it('rules out going back once any node has a newer metadata entry', () => {
@@ -35,7 +54,7 @@ describe('the progress of an upgrade', () => {
   });
 
   it('says that a return below the last release needs all nodes stopped', () => {
-    const { downgrades } = viewOf(NEW);
+    const { downgrades } = viewOf({ ...NEW, metadataInUse: 4 });
     const reasonOf = (release: string) => downgrades.find((one) => one.release === release)?.reason;
     expect(reasonOf(LAST)).not.toContain('stop');
     expect(reasonOf('0.8.0')).toContain('stop all nodes');
