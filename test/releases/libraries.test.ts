@@ -35,12 +35,3 @@ it('the library of the last release works against nodes of this build', async ()
   expect(program.stdout).toBe('passed\n');
   expect((await kv.get(`${release}:older`)).text()).toBe(`from ${release}`);
 });
-
-it('this library refuses the forward page that the last release gives a reverse scan', async () => {
-  const old = new RealCluster(stage);
-  await old.startNode('old', ['--init'], await earlierBuild(RELEASES[LAST_RELEASE]));
-  await using kv = old.client();
-  await expect(kv.scan({ tag: 't', reverse: true }).count()).rejects.toMatchObject({
-    reason: 'unfinished-upgrade',
-  });
-});

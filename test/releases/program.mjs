@@ -66,6 +66,8 @@ const USES = {
       assert.deepEqual(await collect(first, (one) => one.keyText()), keys.slice(0, 1));
       const rest = kv.scan({ tag: release, cursor: first.cursor });
       assert.deepEqual(await collect(rest, (one) => one.keyText()), keys.slice(1));
+      const reversed = kv.scan({ tag: release, reverse: true });
+      assert.deepEqual(await collect(reversed, (one) => one.keyText()), keys.toReversed());
     }),
 
   serial: () =>
@@ -80,6 +82,19 @@ const USES = {
       assert.equal((await kv.add(paid, 25, { id: own('invoice') })).repeated, true);
       await kv.transaction(release, async (t) => t.add(paid, BigInt((await t.get(paid)).text())));
       assert.equal((await kv.get(paid)).text(), '50');
+    }),
+
+  transactions: () =>
+    connected({ namespace: 'locks' }, async (kv) => {
+      const [from, to] = ['from', 'to'].map(own);
+      await kv.put(from, '30');
+      await kv.transaction(async (t) => {
+        const amount = BigInt((await t.get(from)).text());
+        t.add(from, -amount);
+        t.add(to, amount);
+      });
+      const texts = (await kv.getMany([from, to])).map((one) => one.text());
+      assert.deepEqual(texts, ['0', '30']);
     }),
 
   siblings: () =>

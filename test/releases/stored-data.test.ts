@@ -202,6 +202,33 @@ const leaveRequestId: Leave = async (upgrade) => {
   return async () => expect(await add()).toMatchObject({ value: 25n, repeated: true });
 };
 
+const leaveTransaction: Leave = async (upgrade) => {
+  const transfer = async () => {
+    await using kv = await upgrade.client();
+    const writes = [
+      { kind: 'add', key: '{ana}:balance', amount: -5n },
+      { kind: 'add', key: '{bob}:balance', amount: 5n },
+    ] as const;
+    const { repeated } = await kv.transact({ writes }, { namespace: 'locks', id: 'transfer' });
+    const balances = await kv.getMany(
+      writes.map(({ key }) => key),
+      { namespace: 'locks' },
+    );
+    return { repeated, balances: balances.map((one) => one.text()) };
+  };
+  await transfer();
+  return async () => expect(await transfer()).toEqual({ repeated: true, balances: ['-5', '5'] });
+};
+
+const leaveHistory: Leave = async (upgrade) => {
+  const directory = join(upgrade.stage.dir, 'history');
+  await upgrade.command(`backup schedule ${directory} --every 1d --history 3d`);
+  return async () =>
+    expect(JSON.parse(await upgrade.command('backup schedule --json'))).toMatchObject({
+      result: { scheduled: { schedule: { historyMs: 3 * 86_400_000 } } },
+    });
+};
+
 const leaveContext: Leave = async (upgrade) => {
   const carts = { namespace: 'carts' };
   await using old = await upgrade.client();
@@ -274,6 +301,8 @@ const LEFT_BEHIND: readonly (readonly [Feature, Leave])[] = [
   ['users', leaveUser],
   ['settings', leaveSetting],
   ['feed', leaveFeed],
+  ['transactions', leaveTransaction],
+  ['history', leaveHistory],
 ];
 
 it.each(RELEASE_NAMES)('serves the data, cursors and backups of %s', async (release) => {

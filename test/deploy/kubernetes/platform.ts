@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { chmodSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { expect } from 'vitest';
-import { earlierBuild, RELEASES } from '../../support/processes/earlier-build.js';
+import { earlierBuild, LAST_RELEASE, RELEASES } from '../../support/processes/earlier-build.js';
 import { Stage } from '../../support/processes/stage.js';
 import { ROOT } from '../../support/processes/staged-process.js';
 import { buildsParent, checkoutImage } from '../image.js';
@@ -11,7 +11,7 @@ import { tool } from '../tools.js';
 import { ControlPlane } from './control-plane.js';
 import { Kubelet } from './kubelet.js';
 
-const PREVIOUS = RELEASES['0.9.0'];
+const PREVIOUS = RELEASES[LAST_RELEASE];
 
 /** Kubernetes for the tests of one file. */
 export class Platform {

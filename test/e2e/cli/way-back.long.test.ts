@@ -1,6 +1,7 @@
 import { afterAll, expect, it, onTestFinished } from 'vitest';
 import { connect } from '../../../src/cli/connect.js';
-import { earlierBuild, RELEASES } from '../../support/processes/earlier-build.js';
+import { FINISHED_FORMAT } from '../../../src/core/features.js';
+import { earlierBuild, LAST_RELEASE, RELEASES } from '../../support/processes/earlier-build.js';
 import { startNode, startOtherBuild } from '../../support/processes/real-node.js';
 import { TerminalSession } from '../../support/processes/terminal-session.js';
 import { WarmStage } from '../../support/processes/warm-stage.js';
@@ -8,17 +9,10 @@ import { WarmStage } from '../../support/processes/warm-stage.js';
 const stage = new WarmStage();
 afterAll(() => stage.clear());
 
-const LIMIT = {
-  action: 'alter',
-  name: 'default',
-  defaultTtlMs: undefined,
-  defaultLevel: undefined,
-  limit: { count: 9, periodMs: 1000 },
-} as const;
+const FINISH = { values: {}, dryRun: false, finishesUpgrade: true };
 
 it('a command says that it ends the way back before it does, and only then', async () => {
-  // This release and the last create a cluster in the newest format.
-  const launcher = await earlierBuild(RELEASES['0.8.0']);
+  const launcher = await earlierBuild(RELEASES[LAST_RELEASE]);
   await (await startOtherBuild(stage, 'n1', { launcher, flags: ['--init'] })).process.stop();
   const n1 = await startNode(stage, 'n1');
   const n2 = await startNode(stage, 'n2', ['--join', n1.ready.listen]);
@@ -44,41 +38,31 @@ it('a command says that it ends the way back before it does, and only then', asy
     });
     onTestFinished(() => client.close());
     await client.describe();
-    await expect(
-      client.askNode(target, (node, ms) => node.changeNamespace(LIMIT, ms)),
-    ).rejects.toThrow();
-    expect(notices).toEqual([expect.stringContaining('0.2.0')]);
+    await expect(client.askNode(target, (node, ms) => node.settings(FINISH, ms))).rejects.toThrow();
+    expect(notices).toEqual([expect.stringContaining(LAST_RELEASE)]);
   }
   const terminal = new TerminalSession(
-    `node bin/run.js namespace alter default --limit 9/s -e ${n1.ready.listen}`,
+    `node bin/run.js cluster upgrade --finish -e ${n1.ready.listen}`,
   );
   onTestFinished(() => terminal.end());
   await terminal.see('Ctrl-C');
   terminal.type('\x03');
   await terminal.see('that change was not made');
-  expect((await kv('cluster upgrade')).document.result).toMatchObject(downgrade('0.2.0', 'yes'));
+  expect((await kv('cluster upgrade')).document.result).toMatchObject(
+    downgrade(LAST_RELEASE, 'yes'),
+  );
 
-  expect(await kv('namespace alter default --limit 9/s')).toMatchObject({
-    code: 0,
-    document: { warnings: [{ code: 'KV_NO_WAY_BACK' }] },
-  });
-  await n1.process.line(/KV_NO_WAY_BACK/);
-  expect(await kv('namespace alter default --limit 8/s')).toMatchObject({ code: 0, stderr: '' });
-  const { result } = (await kv('cluster upgrade')).document;
-  expect(result).toMatchObject(downgrade('0.2.0', 'no'));
-  expect(result).toMatchObject(downgrade('0.3.0', 'yes'));
-
-  const shorter = 'namespace alter default --tombstone-grace 4h';
-  expect(await kv(shorter)).toMatchObject({ code: 6 });
   const unfinished = await stage.command(['cluster', 'upgrade', '-e', n1.ready.listen]);
   expect(unfinished.stdout).toContain('kv cluster upgrade --finish');
-  const finished = { result: { formatInUse: 12, ...downgrade('0.9.0', 'no') } };
+  const finished = { result: { formatInUse: FINISHED_FORMAT, ...downgrade(LAST_RELEASE, 'no') } };
   for (const warnings of [[{ code: 'KV_NO_WAY_BACK' }], []])
     expect((await kv('cluster upgrade --finish')).document).toMatchObject({
       warnings,
       ...finished,
     });
-  expect((await kv(shorter)).document).toMatchObject({
+  await n1.process.line(/KV_NO_WAY_BACK/);
+
+  expect((await kv('namespace alter default --tombstone-grace 4h')).document).toMatchObject({
     result: { namespace: { graceMs: 4 * 3_600_000 } },
     warnings: [{ code: 'KV_SETTING_DELETES' }],
   });

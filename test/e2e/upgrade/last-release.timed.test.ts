@@ -27,10 +27,10 @@ async function kv(line: string, through: string): Promise<string> {
   return end.stdout;
 }
 
-/** Restarts a node, which misses some writes and one addition in serial mode. */
+/** Restarts a node, which misses some writes and one transaction across hash tags. */
 async function restart(name: string, commit?: string): Promise<void> {
   await upgrade.stop(name);
-  await kv('add counter 1 -n locks', name === 'n3' ? 'n1' : 'n3');
+  await kv('txn --add counter=1 --add debt=-1 -n locks', name === 'n3' ? 'n1' : 'n3');
   additions += 1;
   await upgrade.start(name, commit);
 }
@@ -63,6 +63,12 @@ describe('a rolling upgrade from the last release under load', () => {
     expect(await old('status', 'n1')).toContain('3 up');
   });
 
+  it.each(['n1', 'n2'])('does not let %s finish the upgrade yet', async (name) => {
+    const end = await stage.command(['cluster', 'upgrade', '--finish', '-e', upgrade.at(name)]);
+    expect(end.stderr).toContain('n2 and n3 run an older version');
+    expect(end.code).toBe(6);
+  });
+
   it('turns a change feed on while both releases run', async () => {
     await kv('namespace alter default --changes 1h', 'n1');
     copy = new FeedCopy(upgrade.client, 'default', following);
@@ -84,10 +90,18 @@ describe('a rolling upgrade from the last release under load', () => {
     await restart(name);
   });
 
+  it('shows that the upgrade is unfinished, until it is finished under load', async () => {
+    expect(await kv('status', 'n1')).toContain('kv cluster upgrade --finish');
+    await kv('cluster upgrade --finish', 'n2');
+    expect(await upgrade.progress('n2')).toMatchObject({ finished: true });
+    expect(await kv('status', 'n2')).not.toContain('upgrade');
+  });
+
   it('fails no operation and loses nothing', async ({ annotate }) => {
     await annotate(`none failed of ${await upgrade.expectNoLoss()}`);
     expect(await upgrade.progress('n3')).toMatchObject({ complete: true, code: 0 });
     expect((await kv('get counter -n locks', 'n3')).trim()).toBe(String(additions));
+    expect((await kv('get debt -n locks', 'n3')).trim()).toBe(String(-additions));
     expect(await kv('get cart -n carts', 'n3')).toContain('milk');
     await kv('storage verify', 'n1');
     const { code, stderr } = await stage.command(['backup', 'verify', backups]);

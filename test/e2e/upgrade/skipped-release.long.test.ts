@@ -8,7 +8,7 @@ const REFUSAL = /runs a release before kv [\d.]+, .* or stop them all and upgrad
 const NAMES = ['n1', 'n2', 'n3'];
 
 // The first shares this release's wire version, and the second does not.
-describe.each(['0.8.0', '0.4.0'] as const)('a cluster of release %s', (release) => {
+describe.each(['0.9.0', '0.4.0'] as const)('a cluster of release %s', (release) => {
   const stage = new WarmStage();
   const cluster = new RealCluster(stage);
   const at = (name: string): string => cluster.node(name).ready.listen;

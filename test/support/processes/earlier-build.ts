@@ -32,7 +32,7 @@ const TABLE = [
   ['0.7.0', 'c4bb5cfe2ff8b350119ed2802e40a3f6a870078d', []],
   ['0.8.0', '161348fa2a2ce8cf06fe1f3d2af7ecf44e9457a7', []],
   ['0.9.0', 'f3c1becdf5a2d83d94d95a5b10f882aa7f93eccf', []],
-  ['0.10.0', '4421e67b2cc2d5a0725c7b342d8aea289c53b3c6', []],
+  ['0.10.0', '4421e67b2cc2d5a0725c7b342d8aea289c53b3c6', ['transactions', 'history']],
 ] as const;
 
 export type Release = (typeof TABLE)[number][0];
