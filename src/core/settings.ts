@@ -26,9 +26,8 @@ export interface ClusterSettings {
   /** The last change that concerns purges: its version time, and the age forgotten until then. */
   readonly graceChange?: { readonly atMs: number; readonly formerAgeMs: number } | undefined;
   /**
-   * Set once the upgrade to metadata format 11 is finished, and 0 in a newer cluster. Expired values
-   * then have their own cut-off, even with `early-purge` off. Up to this version, their tombstones may
-   * be indexed among the deletes.
+   * Up to this version, the tombstones of expired values may be indexed among the deletes. It is 0 in a
+   * cluster that began with metadata format 11 or later, and absent in older data.
    */
   readonly earlyPurgeSinceMs?: number | undefined;
   /** The metadata format at which the cluster began, or last finished an upgrade. Absent below 12. */
@@ -111,7 +110,7 @@ export const SETTINGS = {
     field: 'hintWindowMs',
   },
   'early-purge': {
-    summary: 'purge expired values early, once upgraded',
+    summary: 'purge expired values early',
     kind: 'choice',
     choices: ['on', 'off'],
     byDefault: 'on',

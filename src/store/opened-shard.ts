@@ -22,8 +22,6 @@ export interface StoreParts {
   readonly options?: StorageOptions | undefined;
   /** Size of the record cache. 0 or undefined disables it. */
   readonly cacheBytes?: number | undefined;
-  /** Whether expired values have their own cut-off, and so their own part of the tombstone index. */
-  readonly hasExpiryCutOff?: (() => boolean) | undefined;
   /** Admits a record's bytes, or returns an error if the disk has no room for that use. */
   readonly refuses?: ((use: SpaceUse, bytes: number) => KvError | undefined) | undefined;
   /**

@@ -141,7 +141,7 @@ export class Store {
       metrics,
       rules,
       derivations: [
-        new RecordIndexes(parts.hasExpiryCutOff),
+        new RecordIndexes(),
         this.corruptRecords,
         size,
         this.siblings,

@@ -66,12 +66,6 @@ export async function fetchPage(
 ): Promise<ScanResult> {
   const send: PageCall<ScanResult>['send'] = (node, ms) => node.scan?.(request, ms);
   const { page, node } = await fetchTraced(source, { operation: 'scan', request, send }, options);
-  if (request.reverse === true && page.reverse !== true)
-    throw new KvError(
-      'KV_USAGE',
-      `${formatAddress(node.endpoint)} runs an older version of kv that cannot scan in reverse: upgrade all nodes and routers, then finish the upgrade`,
-      { reason: 'unfinished-upgrade', hints: ['kv cluster upgrade'] },
-    );
   source.rack?.countRead(node, valueBytesOf(page.entries));
   observeAll(source, request.namespace, page.entries);
   return page;

@@ -143,10 +143,7 @@ export class DirectQuorums {
     const rule = levelRuleOf(plan.map, request);
     const set = rules.sets.get(plan.nodes);
     if (declined === 'ring') {
-      // During an upgrade, replicas may decline every serial read, which must not cost the other namespaces.
-      if (plan.map.modeOf(request.namespace) === 'serial')
-        this.#coolDown(rule.all, declined, COOLDOWN_MS.namespace);
-      else this.#coolDown(rules.all, declined, COOLDOWN_MS.ring);
+      this.#coolDown(rules.all, declined, COOLDOWN_MS.ring);
       this.#context.refresh();
     } else if (declined === 'moving' && set !== undefined) set.isMoving = true;
     else if (declined === 'level' && needed > 0) rule.needed = needed;

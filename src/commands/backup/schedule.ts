@@ -14,7 +14,6 @@ import {
 } from '../../cli/setting-change.js';
 import { backupsKept, type BackupSchedule as Schedule } from '../../core/backup/schedule.js';
 import { badUsage } from '../../core/errors.js';
-import { waitsForUpgrade } from '../../core/features.js';
 import { exactDuration } from '../../stdx/duration.js';
 import { exactSize } from '../../stdx/size.js';
 
@@ -71,9 +70,6 @@ Without arguments, prints the schedule.`;
     });
     const { status, before, schedule, scheduled, latest } = found;
     const after = dryRun ? schedule : scheduled?.schedule;
-    // A node ignores a field that it does not know.
-    if (schedule?.historyMs !== undefined && after?.historyMs === undefined)
-      throw waitsForUpgrade([status.viewedFrom]);
     const cost = historyCost(after, status.nodes);
     const previous = isChange ? { schedule: before ?? null } : undefined;
     const lines = isChange ? formerLines(before, after, dryRun) : [];

@@ -1,5 +1,5 @@
 import { usesBucket } from '../backup/backup-spec.js';
-import type { ClusterMetadata, MetadataChange, MetadataEntry } from './cluster-metadata.js';
+import type { MetadataChange, MetadataEntry } from './cluster-metadata.js';
 import { formatOfOptions } from './namespace-options.js';
 
 /** The first metadata format that has each kind of change. */
@@ -113,14 +113,4 @@ const ATTRIBUTED_SINCE = 6;
 /** Returns the oldest metadata format that supports an entry. */
 export function formatOfEntry({ change, atMs }: MetadataEntry): number {
   return Math.max(formatOf(change), atMs === undefined ? 1 : ATTRIBUTED_SINCE);
-}
-
-/** Adds the author and time to an entry, unless that alone would raise the log's format. */
-export function withAuthor(
-  { minFormat }: ClusterMetadata,
-  entry: MetadataEntry,
-  { by, wallMs }: { readonly by: MetadataEntry['by']; readonly wallMs: number },
-): MetadataEntry {
-  if (Math.max(minFormat, formatOf(entry.change)) < ATTRIBUTED_SINCE) return entry;
-  return { ...entry, by, atMs: Math.max(0, Math.floor(wallMs)) };
 }

@@ -8,7 +8,6 @@ import { LIMITS } from '../limits.js';
 import { defaultLevelOf, levelRefusal } from '../mode-rules.js';
 import { checkLimits } from '../rate-limit.js';
 import { graceOf } from '../repair/cut-offs.js';
-import { purgePolicyOf } from '../repair/purge-policy.js';
 import { type ClusterSettings } from '../settings.js';
 import type {
   ChangeOf,
@@ -107,13 +106,18 @@ export function createNamespace(state: ClusterMetadata, spec: NamespaceSpec): Cl
   return { ...state, namespaces: [...state.namespaces, namespace] };
 }
 
+/** Entries from before metadata format 11 record no hold, and must give the same state when replayed. */
+function holdsForRestores({ earlyPurgeSinceMs }: ClusterSettings): boolean {
+  return earlyPurgeSinceMs !== undefined;
+}
+
 /** A new namespace may replace one that an unfinished restore has lost, so it waits for that restore. */
 function holdOfNew({
   settings,
   namespaces,
 }: ClusterMetadata): Pick<Namespace, 'cancelledRestoreMs'> {
   const running = namespaces.flatMap((one) => unfinishedRestore(one) ?? []);
-  if (running.length === 0 || !purgePolicyOf(settings).hasExpiryCutOff) return {};
+  if (running.length === 0 || !holdsForRestores(settings)) return {};
   return { cancelledRestoreMs: Math.min(...running.map((one) => versionOfRestore(one).ms)) };
 }
 
@@ -153,7 +157,7 @@ export function setRestore(
   const changed = (namespace: Namespace): Namespace => {
     const next = { ...withoutCancelledRestore(namespace), restore };
     const cancelled = restore === undefined ? unfinishedRestore(namespace) : undefined;
-    if (cancelled === undefined || !purgePolicyOf(state.settings).hasExpiryCutOff) return next;
+    if (cancelled === undefined || !holdsForRestores(state.settings)) return next;
     return { ...next, cancelledRestoreMs: versionOfRestore(cancelled).ms };
   };
   const released = (namespace: Namespace): Namespace =>

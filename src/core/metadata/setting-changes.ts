@@ -122,14 +122,8 @@ export function checkOwnGrace(
   settings: ClusterSettings,
   formerMs: number,
 ): void {
-  if (namespace.graceMs !== undefined) {
+  if (namespace.graceMs !== undefined)
     parseValue('tombstone-grace', exactDuration(namespace.graceMs));
-    if (!purgePolicyOf(settings).hasExpiryCutOff)
-      throw settingRefused(
-        "a namespace can have its own tombstone-grace only after the cluster's upgrade is finished",
-        'kv cluster upgrade --finish',
-      );
-  }
   checkGraceOf(namespace, settings, formerMs);
 }
 
@@ -180,10 +174,7 @@ export function describeSettings(before: ClusterSettings, after: ClusterSettings
       ? []
       : `${name} changes from ${text(before)} to ${text(after)}`;
   });
-  if (
-    before.earlyPurgeSinceMs !== after.earlyPurgeSinceMs ||
-    before.finishedFormat !== after.finishedFormat
-  )
-    changes.push('the upgrade is finished');
+  if (before.finishedFormat !== after.finishedFormat)
+    changes.push(`the upgrade to metadata format ${after.finishedFormat} is finished`);
   return changes.join(', ') || 'the cluster settings change';
 }

@@ -70,11 +70,11 @@ export function purgeAges(
   settings: AgeSettings,
   namespace: PurgedNamespace,
 ): { readonly deletedMs: number; readonly expiredMs: number | undefined } {
-  const { forgottenAgeMs, hasExpiryCutOff, isEarly } = purgePolicyOf(settings);
+  const { forgottenAgeMs, isEarly } = purgePolicyOf(settings);
   // A feed's consumers read a delete's version from its tombstone.
   const { graceMs, changesMs = 0 } = namespace;
   const deletedMs = Math.max(forgottenAgeMs, graceAgeMs(settings, graceMs), changesMs);
-  if (!hasExpiryCutOff || namespace.mode === 'siblings') return { deletedMs, expiredMs: undefined };
+  if (namespace.mode === 'siblings') return { deletedMs, expiredMs: undefined };
   // A feed and a mirror read an expiry's version from the tombstone, even after the feed's length.
   const keepsGrace = !isEarly || namespace.changesMs !== undefined;
   return { deletedMs, expiredMs: keepsGrace ? deletedMs : forgottenAgeMs };
@@ -86,7 +86,6 @@ export function cutOffsBelow(
   namespace: Pick<Namespace, 'graceMs'>,
   { watermarkMs, nowMs }: { readonly watermarkMs: number; readonly nowMs: number },
 ): CutOffs {
-  if (!purgePolicyOf(settings).hasExpiryCutOff) return { deletedMs: watermarkMs, expiredMs: 0 };
   const deletedMs = Math.min(watermarkMs, nowMs - graceOf(settings, namespace));
   return { deletedMs, expiredMs: watermarkMs };
 }

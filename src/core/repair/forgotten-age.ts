@@ -17,9 +17,7 @@ export function forgottenAgeAt(settings: AgeSettings, nowMs: number): number {
 
 /** Like `forgottenAgeAt`, for versions that an early purge cannot pass: they keep the grace period. */
 export function graceAgeAt(settings: AgeSettings, nowMs: number, graceMs?: number): number {
-  const ageMs = forgottenAgeAt(settings, nowMs);
-  if (!purgePolicyOf(settings).hasExpiryCutOff) return ageMs;
-  return Math.max(ageMs, graceAgeMs(settings, graceMs));
+  return Math.max(forgottenAgeAt(settings, nowMs), graceAgeMs(settings, graceMs));
 }
 
 /** How long hints keep the former age after a change, which leaves their delivery the rest of the pause. */
@@ -33,6 +31,5 @@ export function hintAgeAt(settings: AgeSettings, nowMs: number): number {
 
 /** Whether a purge may have passed versions that are younger than the grace period. */
 export function hasPurgedEarly(settings: AgeSettings, nowMs: number): boolean {
-  const { isEarly, hasExpiryCutOff } = purgePolicyOf(settings);
-  return isEarly || (hasExpiryCutOff && forgottenAgeAt(settings, nowMs) < graceAgeMs(settings));
+  return purgePolicyOf(settings).isEarly || forgottenAgeAt(settings, nowMs) < graceAgeMs(settings);
 }

@@ -10,10 +10,8 @@ export type AgeSettings = Pick<
 
 /** What the cluster's settings mean for purges. See ADR 0009. */
 export interface PurgePolicy {
-  /** Whether the upgrade is finished, and the operator has left the early purge on. */
+  /** Whether expired values are purged after the hint window, instead of the grace. */
   readonly isEarly: boolean;
-  /** Whether expired values have their own cut-off. Until the upgrade is finished, they count as deletes. */
-  readonly hasExpiryCutOff: boolean;
   /** Up to this version, the index may list expired values among the deletes. */
   readonly mixedUpToMs: number;
   /**
@@ -36,9 +34,9 @@ const WAITS_PER_WINDOW = 18;
 
 export const purgePolicyOf = memoize((settings: AgeSettings): PurgePolicy => {
   const { graceMs, hintWindowMs, earlyPurgeSinceMs } = settings;
-  const hasExpiryCutOff = earlyPurgeSinceMs !== undefined;
-  const stored = { hasExpiryCutOff, mixedUpToMs: earlyPurgeSinceMs ?? 0 };
-  if (!hasExpiryCutOff || settingOf(settings, 'early-purge') === 'off')
+  const mixedUpToMs = earlyPurgeSinceMs ?? 0;
+  // The settings in an old backup are from before the early purge.
+  if (earlyPurgeSinceMs === undefined || settingOf(settings, 'early-purge') === 'off')
     return {
       isEarly: false,
       forgottenAgeMs: graceAgeMs(settings),
@@ -46,7 +44,7 @@ export const purgePolicyOf = memoize((settings: AgeSettings): PurgePolicy => {
       riseMs: graceMs,
       checkEveryMs: undefined,
       hintWaitMs: REPAIR_LIMITS.hintWaitMs,
-      ...stored,
+      mixedUpToMs,
     };
   return {
     isEarly: true,
@@ -56,7 +54,7 @@ export const purgePolicyOf = memoize((settings: AgeSettings): PurgePolicy => {
     riseMs: hintWindowMs,
     checkEveryMs: hintWindowMs / 8,
     hintWaitMs: Math.min(REPAIR_LIMITS.hintWaitMs, hintWindowMs / WAITS_PER_WINDOW),
-    ...stored,
+    mixedUpToMs,
   };
 });
 

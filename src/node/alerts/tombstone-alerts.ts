@@ -103,7 +103,7 @@ function purgeObstacle(
   namespace: Namespace,
   { expired, deletes, atMs }: Omit<TombstoneUsage, 'bytes'> & { readonly atMs: number },
 ): PurgeObstacle {
-  const { deletedMs, expiredMs } = purgeAges(settings, namespace);
+  const { deletedMs } = purgeAges(settings, namespace);
   const { mode, changesMs, cancelledRestoreMs = -Infinity } = namespace;
   if (unfinishedRestore(namespace) !== undefined) return job('unfinished restore');
   if (isGraceOverruled(settings, namespace)) return TURNED_OFF;
@@ -113,15 +113,12 @@ function purgeObstacle(
       remedy: "shorten the namespace's --changes",
       hint: 'kv help namespace alter',
     };
-  const isFed = changesMs !== undefined && expiredMs !== undefined;
-  if (deletes >= expired || mode === 'siblings' || isFed)
+  if (deletes >= expired || mode === 'siblings' || changesMs !== undefined)
     return {
       name: `grace period ${formatDuration(graceOf(settings, namespace))}`,
       remedy: "shorten the namespace's --tombstone-grace",
       hint: 'kv help namespace alter',
     };
-  if (expiredMs === undefined)
-    return { name: 'unfinished upgrade', remedy: 'finish it', hint: 'kv cluster upgrade' };
   if (!purgePolicyOf(settings).isEarly) return TURNED_OFF;
   if (atMs - cancelledRestoreMs < deletedMs)
     return { name: 'cancelled restore', remedy: 'wait for the grace period', hint: 'kv events' };

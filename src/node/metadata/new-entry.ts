@@ -3,7 +3,6 @@ import type {
   MetadataChange,
   MetadataEntry,
 } from '../../core/metadata/cluster-metadata.js';
-import { withAuthor } from '../../core/metadata/metadata-format.js';
 import { applyEntry } from '../../core/metadata/transformations.js';
 import type { Requester } from '../../core/security/requester.js';
 import type { Random } from '../../env/random.js';
@@ -30,8 +29,9 @@ export function newEntry(
   if (refusal !== undefined) throw refusal;
   const change = decide();
   if (change === undefined) return undefined;
-  const bare = { epoch: state.epoch + 1, id: toHex(parts.random.bytes(8)), change };
-  const entry = withAuthor(state, bare, { by: by?.author, wallMs: clusterWallMs(parts, state) });
+  const id = toHex(parts.random.bytes(8));
+  const atMs = Math.max(0, Math.floor(clusterWallMs(parts, state)));
+  const entry = { epoch: state.epoch + 1, id, change, by: by?.author, atMs };
   applyEntry(state, entry);
   return entry;
 }

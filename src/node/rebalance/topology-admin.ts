@@ -7,8 +7,6 @@ import type {
   NodeDescriptor,
 } from '../../core/metadata/cluster-metadata.js';
 import { clusterViewOf, type ClusterView } from '../../core/metadata/cluster-view.js';
-import { formatOf } from '../../core/metadata/metadata-format.js';
-import { forgottenIn } from '../../core/rebalance/forgotten.js';
 import { blockersOf } from '../../core/rebalance/plan-blockers.js';
 import { beginPlan } from '../../core/rebalance/plan-entries.js';
 import type { PlanProgress } from '../../core/rebalance/plan-views.js';
@@ -30,7 +28,6 @@ import { allSteps, type Steps } from '../../stdx/steps.js';
 import { joinedView } from '../joined-view.js';
 import type { RecoveryRequest } from '../metadata/log-recovery.js';
 import { claimantsIn } from '../metadata/name-claims.js';
-import { admitFormat } from '../metadata/older-members.js';
 import type { ContextParts, LivenessService } from '../services.js';
 import { checkReplicasRemain } from './check-replicas-remain.js';
 import { editsFor } from './dc-decisions.js';
@@ -185,7 +182,7 @@ export class TopologyAdmin {
 
   /** Tries a request on the current metadata, and then appends its entries. */
   async #changeLogged(logged: LoggedRequest, context: RequestContext): Promise<TopologyView> {
-    const { request, inputs, by } = context;
+    const { request, inputs } = context;
     const { change: wanted, commit } = logged;
     const before = this.#current().metadata;
     if (commit) refuseOtherStaged(before, wanted, inputs);
@@ -198,8 +195,6 @@ export class TopologyAdmin {
         before,
       );
     if (PLANS.has(wanted.action)) refuseDeadEnd(tried);
-    // Check this here too, or a dry run would pass for a change that is later refused.
-    await admitFormat(this.#parts, before, { format: formatNeeded(tried, wanted), by });
     if (commit || wanted.action === 'commit')
       refuseBlocked(
         await inBackground(this.#parts, this.#previewOf(tried, inputs, before)),
@@ -286,7 +281,6 @@ export class TopologyAdmin {
     const inputs = { ...context.inputs, removal };
     const tried = tryOut(before, entry);
     refuseDeadEnd(tried);
-    await admitFormat(this.#parts, before, { format: tried.minFormat, by });
     const shown = await this.#viewOf(tried, inputs);
     refuseBlocked(shown.preview, request);
     if (isLost && needsNewVoters(before, dc) && blockersOf(own, 'skip').length === 0)
@@ -308,7 +302,6 @@ export class TopologyAdmin {
     { request: { dryRun }, inputs, leftMs, by }: RequestContext,
   ): Promise<TopologyView> {
     const before = this.#current().metadata;
-    await admitFormat(this.#parts, before, { format: formatOf(entry), by });
     if (dryRun) return await this.#viewOf(tryOut(before, entry), inputs);
     const decide = ({ metadata }: ClusterView): MetadataChange | undefined =>
       isForgotten(metadata, entry) ? undefined : entry;
@@ -436,13 +429,6 @@ function checkedStart(
   const effects = effectsOf({ before: state, begun: after, changes });
   refuseBlocked({ checks: decisionChecks(effects, state, request.decisions) }, request);
   return entry;
-}
-
-/** Returns the metadata format that a request needs, including the later entries of its plan. */
-function formatNeeded(tried: ClusterMetadata, { action }: TopologyChange): number {
-  const forgets = PLANS.has(action) && forgottenIn(tried.plan?.changes ?? tried.staged).size > 0;
-  const later = forgets ? formatOf({ kind: 'forget', plan: 0, nodeIds: [] }) : 0;
-  return Math.max(tried.minFormat, later);
 }
 
 /** Refuses a plan that would lose data or never finish. @throws KvError KV_PLAN_REFUSED */

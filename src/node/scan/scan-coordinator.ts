@@ -1,5 +1,4 @@
 import { asKvError, badUsage, KvError } from '../../core/errors.js';
-import { isAvailable, waitsForFinish } from '../../core/features.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import { levelRefusal } from '../../core/mode-rules.js';
@@ -156,8 +155,6 @@ export class ScanCoordinator {
     const filter = checkedFilter(request);
     const reverse = filter.reverse === true;
     if (fromToken !== undefined) checkToken(fromToken, reverse);
-    // A replica that does not know the direction would read forwards.
-    if (reverse && !isAvailable(settings, 'reverseScans')) throw waitsForFinish('a reverse scan');
     const first = {
       scope: scopeChecksum(clusterId, namespace.id),
       filter: filterChecksum(filter),

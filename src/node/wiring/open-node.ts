@@ -1,6 +1,5 @@
 import { unfinishedByNode } from '../../core/backup/restore-state.js';
 import { compressedIds } from '../../core/metadata/namespaces.js';
-import { purgePolicyOf } from '../../core/repair/purge-policy.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
 import { unconfirmedClock } from '../../core/version/hlc.js';
 import { rebuiltText } from '../../core/views/log-views.js';
@@ -80,7 +79,6 @@ export async function openNode(given: NodeOptions): Promise<OpenedNode> {
       readiness,
       refuses: reserve.refuse.bind(reserve),
       options: { ...storageOptionsOf(options, late), reserveBytes },
-      hasExpiryCutOff: () => purgePolicyOf(late.settings()).hasExpiryCutOff,
       cacheBytes: options.cacheBytes,
       treeCacheBytes: options.treeCacheBytes,
       isExpected: directory.plan.kind === 'member',

@@ -14,36 +14,20 @@ import { expiryKey, stampValue, tombstoneKey } from './index-keys.js';
  * that scans this index must check the record before acting, and remove an entry that matches none.
  */
 export class RecordIndexes implements Derivation {
-  readonly #hasExpiryCutOff: (() => boolean) | undefined;
-
-  constructor(hasExpiryCutOff?: () => boolean) {
-    this.#hasExpiryCutOff = hasExpiryCutOff;
-  }
-
   derive(changes: readonly RecordChange[]): readonly BatchOperation[] {
-    const place = this.#hasExpiryCutOff?.() === true ? 'apart' : 'among-deletes';
     const operations: BatchOperation[] = [];
     for (const change of changes)
-      for (const entry of entriesOfRecord(change, place)) operations.push(entry);
+      for (const entry of entriesOfRecord(change)) operations.push(entry);
     return operations;
   }
 }
-
-/**
- * Where the tombstone of an expired value is listed. It counts as a delete until it has its own
- * cut-off. A rebuild does not know which will follow.
- */
-type ExpiredPlace = 'apart' | 'among-deletes' | 'both';
 
 interface IndexedChange extends Pick<RecordChange, 'dataKey' | 'before'> {
   readonly after: RecordHead | undefined;
 }
 
 /** Returns the index operations for one record change. */
-export function entriesOfRecord(
-  { dataKey, before, after }: IndexedChange,
-  place: ExpiredPlace = 'both',
-): BatchOperation[] {
+export function entriesOfRecord({ dataKey, before, after }: IndexedChange): BatchOperation[] {
   const operations: BatchOperation[] = [];
   const wasAtMs = valueExpiresAtMs(before);
   const isAtMs = valueExpiresAtMs(after);
@@ -51,8 +35,8 @@ export function entriesOfRecord(
     operations.push({ type: 'del', key: expiryKey({ expiresAtMs: wasAtMs, dataKey }) });
   if (isAtMs !== undefined)
     operations.push({ type: 'put', key: expiryKey({ expiresAtMs: isAtMs, dataKey }), value: NONE });
-  const isApart = after !== undefined && place !== 'among-deletes' && isExpiredValue(after);
-  if (after?.tombstone === true && !(isApart && place === 'apart'))
+  const isApart = after !== undefined && isExpiredValue(after);
+  if (after?.tombstone === true && !isApart)
     operations.push({ type: 'put', key: tombstoneKey(dataKey), value: stampValue(after.version) });
   else if (mayBeTombstone(before)) operations.push({ type: 'del', key: tombstoneKey(dataKey) });
   if (isApart) {

@@ -12,6 +12,7 @@ import { formatVersion, type Version } from '../../../src/core/version/version.j
 import { assert } from '../../../src/stdx/assert.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { SHARD_FOLDER, TOMBSTONE_ENTRIES, WATERMARKS } from '../../../src/store/api/format.js';
+import { stampValue, tombstoneKey } from '../../../src/store/indexes/index-keys.js';
 import { withLittleUpkeep, type NodeOperation } from '../../support/cluster/booted-cluster.js';
 import { ChangingCluster, KEYS } from '../../support/cluster/changing-cluster.js';
 
@@ -372,6 +373,23 @@ describe('an unfinished restore that is older than the hint window', () => {
     await expect(step('begin', ['default', 'b'])).rejects.toMatchObject(refused);
     await step('begin');
   });
+});
+
+it('a repair purges an expired value that an earlier release has indexed among the deletes', async () => {
+  await boot(3, { ...NEW_CLUSTER_SETTINGS, earlyPurgeSinceMs: Number.MAX_SAFE_INTEGER });
+  const { version } = await putExpiring('before');
+  await pass(WINDOW_MS);
+  assert(version !== undefined, 'a write has a version');
+  const key = utf8Encode('before');
+  const dataKey = encodeDataKey({ namespace: 1, key, token: tokenOf(key) });
+  for (const { disk } of cluster.machines()) {
+    expect(disk.keys(SHARD_FOLDER, TOMBSTONE_ENTRIES)).toEqual([tombstoneKey(dataKey, 'expired')]);
+    disk.damage(SHARD_FOLDER, tombstoneKey(dataKey, 'expired'), () => undefined);
+    disk.damage(SHARD_FOLDER, tombstoneKey(dataKey), () => stampValue(version));
+  }
+  await pass(BOUND_MS);
+  await cluster.run(admin().repair({ action: 'start', scope: {} }));
+  await untilPurged('before');
 });
 
 describe('with early-purge off', () => {

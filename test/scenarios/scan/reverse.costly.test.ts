@@ -10,13 +10,10 @@ const KEYS = ['', 'a', 'b', 'c', 'd', 'e']
   .sort();
 const REVERSE = { tag: 't', reverse: true };
 
-const finished = (size: number): Promise<ScanCluster> =>
-  ScanCluster.of(size, 1, (cluster) => cluster.finishUpgrade());
-
 it.each(['lww', 'siblings', 'serial'] as const)(
   'in mode %s, a reverse scan equals the model while nodes miss writes, crash and join',
   async (mode) => {
-    const cluster = await finished(3);
+    const cluster = await ScanCluster.of(3);
     const defaultLevel = mode === 'serial' ? mode : 'quorum';
     const where = await cluster.addNamespace({ mode, defaultLevel });
     const random = new SeededRandom(1);
@@ -84,7 +81,7 @@ describe('a reverse scan', () => {
   let cluster: ScanCluster;
 
   beforeAll(async () => {
-    cluster = await finished(3);
+    cluster = await ScanCluster.of(3);
     await cluster.fill(KEYS);
   });
 
@@ -114,13 +111,8 @@ describe('a reverse scan', () => {
   });
 });
 
-it('a reverse scan waits for the end of an upgrade', async () => {
-  const cluster = await ScanCluster.of(1);
-  await expect(cluster.keys('n1', REVERSE)).rejects.toMatchObject({ reason: 'unfinished-upgrade' });
-});
-
 it('a reverse scan goes on after a page of tombstones and large values', async () => {
-  const cluster = await finished(2);
+  const cluster = await ScanCluster.of(2);
   const kv = cluster.via('n1');
   const gone = Array.from({ length: 2_100 }, (_, i) => `{t}z${i}`);
   await cluster.run(kv.deleteMany(gone));

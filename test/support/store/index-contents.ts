@@ -1,5 +1,5 @@
 import { DATA_KEYS } from '../../../src/core/version/data-key.js';
-import { decodeRecord } from '../../../src/core/version/record-codec.js';
+import { decodeRecord, isSetRecord } from '../../../src/core/version/record-codec.js';
 import { toHex } from '../../../src/stdx/bytes.js';
 import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { expiryKey, stampValue, tombstoneKey } from '../../../src/store/indexes/index-keys.js';
@@ -25,7 +25,11 @@ export function wantedEntries({ disk }: StoreUnderTest): readonly string[] {
     const record = decodeRecord(dataKey, disk.valueOf(SHARD_FOLDER, dataKey) ?? new Uint8Array());
     if (typeof record !== 'object') continue;
     const { tombstone, expiresAtMs, version } = record;
-    if (tombstone) entries.push(`${toHex(tombstoneKey(dataKey))}=${toHex(stampValue(version))}`);
+    if (tombstone && expiresAtMs !== undefined && !isSetRecord(record)) {
+      const ended = stampValue({ ms: Math.max(version.ms, expiresAtMs), logical: 0 });
+      entries.push(`${toHex(tombstoneKey(dataKey, 'expired'))}=${toHex(ended)}`);
+    } else if (tombstone)
+      entries.push(`${toHex(tombstoneKey(dataKey))}=${toHex(stampValue(version))}`);
     else if (expiresAtMs !== undefined)
       entries.push(`${toHex(expiryKey({ expiresAtMs, dataKey }))}=`);
   }

@@ -72,10 +72,10 @@ describe('the age of a purge', () => {
     );
   });
 
-  it('is the grace period until the upgrade is finished', () => {
+  it('is the grace period without the early purge', () => {
     expect(highestCutOffs(DEFAULT_SETTINGS, DEFAULT_NAMESPACE, NOW)).toEqual({
       deletedMs: NOW_MS - GRACE_MS,
-      expiredMs: 0,
+      expiredMs: NOW_MS - GRACE_MS,
     });
   });
 

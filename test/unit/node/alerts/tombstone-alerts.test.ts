@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import type { Namespace } from '../../../../src/core/metadata/cluster-metadata.js';
 import { DEFAULT_NAMESPACE } from '../../../../src/core/metadata/namespaces.js';
-import { DEFAULT_SETTINGS, NEW_CLUSTER_SETTINGS } from '../../../../src/core/settings.js';
+import { NEW_CLUSTER_SETTINGS } from '../../../../src/core/settings.js';
 import { tombstoneAlerts } from '../../../../src/node/alerts/tombstone-alerts.js';
 
 type Node = Parameters<typeof tombstoneAlerts>[1][number];
@@ -78,7 +78,6 @@ it.each([
     alertsOf([node('n1')], { mode: 'siblings', graceMs: 2 * DAY_MS }),
   ],
   ['grace period 10d', 'kv help namespace alter', alertsOf([node('n1')], { changesMs: DAY_MS })],
-  ['unfinished upgrade', 'kv cluster upgrade', alertsOf([node('n1')], {}, DEFAULT_SETTINGS)],
   ['early-purge off', TURN_ON, alertsOf([node('n1')], {}, OFF)],
   ['early-purge off', TURN_ON, alertsOf([node('n1', { deletes: 2000 })], { graceMs: DAY_MS }, OFF)],
   [

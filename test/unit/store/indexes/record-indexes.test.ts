@@ -21,8 +21,8 @@ beforeEach(async () => {
 
 const xEntry = (expiresAtMs: number): string =>
   `${toHex(expiryKey({ expiresAtMs, dataKey: dataKeyOf() }))}=`;
-const tEntry = (ms: number): string =>
-  `${toHex(tombstoneKey(dataKeyOf()))}=${toHex(stampValue({ ms, logical: 0 }))}`;
+const tEntry = (ms: number, kind?: 'expired'): string =>
+  `${toHex(tombstoneKey(dataKeyOf(), kind))}=${toHex(stampValue({ ms, logical: 0 }))}`;
 
 describe('index keys', () => {
   it('start with their sort field and round-trip', () => {
@@ -83,7 +83,7 @@ describe('the record indexes', () => {
   it('move a swept record from the expiry index to the tombstone index', async () => {
     await under.apply({ ms: 1, expiresAtMs: 50 });
     await under.swap({ ms: 1, expiresAtMs: 50 }, { ms: 1, expiresAtMs: 50, tombstone: true });
-    expect(indexEntries(under)).toEqual([tEntry(1)]);
+    expect(indexEntries(under)).toEqual([tEntry(50, 'expired')]);
   });
 
   it('reflect only the last change to a key in a batch', async () => {

@@ -86,7 +86,7 @@ describe('a purge', () => {
   it('also removes swept records', async () => {
     await under.apply({ ms: 5, expiresAtMs: 50 });
     await under.swap({ ms: 5, expiresAtMs: 50 }, { ms: 5, expiresAtMs: 50, tombstone: true });
-    expect(await purge(5)).toMatchObject({ purged: 1 });
+    expect(await purge(50, { kind: 'expired', ...ALL })).toMatchObject({ purged: 1 });
     expect(await under.textOf()).toBe('(missing)');
   });
 
