@@ -45,10 +45,20 @@ export type Waiters = () => 'none' | 'younger' | 'older';
 export class Resolver {
   readonly #parts: ProposerParts;
   readonly #step: RunStep;
+  #running = 0;
 
   constructor(parts: ProposerParts, step: RunStep) {
     this.#parts = parts;
     this.#step = step;
+  }
+
+  /** Ends intents after their call has been answered. Beyond the limit, the owners' upkeep does it. */
+  inBackground(work: () => Promise<unknown>): void {
+    if (this.#running >= SERIAL_LIMITS.releases) return;
+    this.#running += 1;
+    void work()
+      .catch(expected)
+      .then(() => (this.#running -= 1));
   }
 
   /**

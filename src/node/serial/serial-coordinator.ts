@@ -107,7 +107,10 @@ export class SerialCoordinator {
     const steps = new StepRouter(parts, (address, submission) => this.#submit(address, submission));
     this.step = (task, step) => steps.run(task, step);
     this.#resolver = new Resolver(parts, this.step);
-    this.#transactions = new WideTransactions(parts, this.step, this.#resolver);
+    this.#transactions = new WideTransactions(
+      { context: parts.context, step: this.step, resolver: this.#resolver },
+      parts.counters.transactions,
+    );
   }
 
   /** Runs a client's operation here, or forwards it. Calls `done` exactly once. */

@@ -18,7 +18,7 @@ import type { CommitQueue } from './commit-queue.js';
 import type { Lane, Lanes } from './lanes.js';
 import type { RangeState } from './range-state.js';
 import type { StepTask } from './resolver.js';
-import { stepDeadlineMs } from './wide-transaction.js';
+import { stepDeadlineMs } from './attempt.js';
 
 export interface SerialReplicaParts extends ContextParts<'clock' | 'metadata'> {
   readonly hlc: HlcService;

@@ -9,17 +9,13 @@ import {
 import { formatVersion } from '../../core/version/version.js';
 import { assert } from '../../stdx/assert.js';
 import { byteText } from '../../stdx/byte-text.js';
+import { stepDeadlineMs, type CallTask } from './attempt.js';
 import type { CallCopies } from './call-copies.js';
+import { readersOf, type Participant } from './participants.js';
 import { eachPartition, type RunStep } from './resolver.js';
 import type { ProposerParts } from './round.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
-import {
-  Shares,
-  stepDeadlineMs,
-  type Share,
-  type WideTask,
-  type WideTransactions,
-} from './wide-transaction.js';
+import type { WideTransactions } from './wide-transaction.js';
 
 interface WideSnapshotParts extends Pick<ProposerParts, 'context'> {
   readonly step: RunStep;
@@ -35,7 +31,7 @@ interface WideSnapshotParts extends Pick<ProposerParts, 'context'> {
  */
 export function readWide(
   parts: WideSnapshotParts,
-  task: WideTask,
+  task: CallTask,
   request: SnapshotRequest,
 ): Promise<PartitionSnapshot> {
   const { turn, keys, keysOnly } = request;
@@ -52,41 +48,37 @@ export function readWide(
 
 class WideSnapshot {
   readonly #parts: WideSnapshotParts;
-  readonly #task: WideTask;
+  readonly #task: CallTask;
   readonly #request: SnapshotRequest;
-  readonly #shares: readonly Share[];
-  readonly #read = new Map<Share, PartitionSnapshot>();
+  readonly #participants: readonly Participant[];
+  readonly #read = new Map<Participant, PartitionSnapshot>();
   #bytes = 0;
 
-  constructor(parts: WideSnapshotParts, task: WideTask, request: SnapshotRequest) {
+  constructor(parts: WideSnapshotParts, task: CallTask, request: SnapshotRequest) {
     this.#parts = parts;
     this.#task = task;
     this.#request = request;
-    const shares = new Shares();
-    for (const [rank, key] of request.keys.entries()) {
-      const { reads, ranks } = shares.of(key);
-      reads.push(key);
-      ranks.push(rank);
-    }
-    this.#shares = shares.all();
+    this.#participants = readersOf(request.keys);
   }
 
   /** @throws KvError */
   async run(): Promise<PartitionSnapshot> {
     const { read, transactions, context } = this.#parts;
     const { keysOnly, turn } = this.#request;
-    const shares = this.#shares;
+    const participants = this.#participants;
     const age = turn?.age ?? context.hlc.issue('order');
     const isReserving = turn !== undefined && turn.holdMs > 0;
-    if (isReserving) await transactions.checkQuorums(this.#task, shares);
-    await eachPartition(shares, async (share) => {
-      const reading = isReserving ? this.#reserve(share, turn) : read(share.reads, keysOnly);
-      this.#note(share, await reading);
+    if (isReserving) await transactions.checkQuorums(this.#task, participants);
+    await eachPartition(participants, async (participant) => {
+      const reading = isReserving
+        ? this.#reserve(participant, turn)
+        : read(participant.reads, keysOnly);
+      this.#note(participant, await reading);
     });
-    if (shares.length > 1 && !(await this.isUnchanged())) {
+    if (participants.length > 1 && !(await this.isUnchanged())) {
       const onRead = this.#note.bind(this);
-      const job = { shares, age, turn: turn?.age, keysOnly, write: undefined, onRead };
-      await transactions.run({ ...job, ...this.#task });
+      const call = { participants, age, turn: turn?.age, keysOnly, write: undefined, onRead };
+      await transactions.run({ ...call, ...this.#task });
     }
     return this.#joined();
   }
@@ -94,18 +86,18 @@ class WideSnapshot {
   /** Reads the versions again. If they are the same, all keys had them between the two passes. */
   async isUnchanged(): Promise<boolean> {
     let changes = 0;
-    await eachPartition(this.#shares, async (share) => {
+    await eachPartition(this.#participants, async (participant) => {
       if (changes > 0) return;
-      const { entries } = await this.#parts.read(share.reads, true);
+      const { entries } = await this.#parts.read(participant.reads, true);
       const isEqual = ({ found, version }: KeyState, at: number): boolean =>
         found === entries[at]!.found && isSame(version, entries[at]!.version);
-      if (this.#read.get(share)?.entries.every(isEqual) !== true) changes += 1;
+      if (this.#read.get(participant)?.entries.every(isEqual) !== true) changes += 1;
     });
     return changes === 0;
   }
 
   async #reserve(
-    { partition, reads }: Share,
+    { partition, reads }: Participant,
     { age, holdMs }: NonNullable<SnapshotRequest['turn']>,
   ): Promise<PartitionSnapshot> {
     const { hlc, router, clock } = this.#parts.context;
@@ -120,7 +112,7 @@ class WideSnapshot {
         holdMs: Math.min(holdMs, SERIAL_LIMITS.turnMs),
         coordinator: router.ownId,
         decider: undefined,
-        mayWound: this.#shares.length > 1,
+        mayWound: this.#participants.length > 1,
         part: { reads, keysOnly, turn: age, passedMs: 0, ...none },
       },
     );
@@ -129,12 +121,12 @@ class WideSnapshot {
   }
 
   /** Checks the size as the values arrive, so that a small request cannot gather far too much. */
-  #note(share: Share, snapshot: PartitionSnapshot): void {
-    const before = this.#read.get(share);
+  #note(participant: Participant, snapshot: PartitionSnapshot): void {
+    const before = this.#read.get(participant);
     this.#bytes += snapshotBytes(snapshot) - (before === undefined ? 0 : snapshotBytes(before));
     const refusal = valuesRefusal(this.#bytes);
     if (refusal !== undefined) throw refusal;
-    this.#read.set(share, snapshot);
+    this.#read.set(participant, snapshot);
   }
 
   #joined(): PartitionSnapshot {
