@@ -5,7 +5,6 @@ import { parseArgs } from 'node:util';
 import type { KvClient } from '../../src/client/client.js';
 import { expected, KvError } from '../../src/core/errors.js';
 import type { LatencyFinding } from '../../src/core/latency/latency-views.js';
-import { listAt } from '../../src/stdx/maps.js';
 import { Stage } from '../../test/support/processes/stage.js';
 import { DataSet } from '../support/data-set.js';
 import { numberOf, positiveOf } from '../support/flags.js';
@@ -53,7 +52,7 @@ for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(name, () => proce
 process.once('exit', () => void undo?.());
 
 function record(name: string, seconds: number | undefined, text: string): void {
-  listAt(results, name).push(seconds);
+  results.getOrInsert(name, []).push(seconds);
   process.stderr.write(`${seconds === undefined ? 'WRONG' : 'right'} ${name} ${text}\n`);
 }
 

@@ -18,7 +18,7 @@ import type { AsyncContext } from '../env/async-context.js';
 import type { Clock } from '../env/clock.js';
 import { pause } from '../env/pause.js';
 import type { Random } from '../env/random.js';
-import { copyBytes, toHex, utf8Encode } from '../stdx/bytes.js';
+import { copyBytes, utf8Encode } from '../stdx/bytes.js';
 import { BodyRun } from './body-run.js';
 import { getResult, type GetResult } from './get-result.js';
 import { bytesOf, checkOptions, refuseOptions, type BytesLike } from './input/arguments.js';
@@ -162,7 +162,7 @@ async function startOf(
   });
   if (snapshot === undefined) return FRESH;
   const states = keys.map(
-    (key, at) => [toHex(key), { key, state: snapshot.entries[at]! }] as const,
+    (key, at) => [key.toHex(), { key, state: snapshot.entries[at]! }] as const,
   );
   return { states: new Map(states), turn: turn?.holdMs === 0 ? undefined : turn?.age };
 }
@@ -332,7 +332,7 @@ class Attempt implements TransactionScope, EnclosingAttempt {
 
   /** If a key is read twice, the commit checks the first state, and so fails if they differ. */
   #observed<T extends Found>(key: Uint8Array, found: T, moment: object = found): T {
-    this.conditions.getOrInsert(toHex(key), conditionOf(key, found));
+    this.conditions.getOrInsert(key.toHex(), conditionOf(key, found));
     this.#moments.add(moment);
     return found;
   }
@@ -342,7 +342,7 @@ class Attempt implements TransactionScope, EnclosingAttempt {
     this.#run.refuseLateCall();
     const refusal = this.#tagRefusal(key);
     if (refusal !== undefined) throw refusal;
-    return toHex(key);
+    return key.toHex();
   }
 
   #tagRefusal(key: Uint8Array): KvError | undefined {
@@ -384,7 +384,7 @@ class Attempt implements TransactionScope, EnclosingAttempt {
   #conflictWith(now: Start, conditions: ReadonlyMap<string, Condition>): KvError | undefined {
     this.next = now;
     return conditionsRefusal([...conditions.values()], (key) => {
-      const { value, version } = now.states.get(toHex(key))?.state ?? {};
+      const { value, version } = now.states.get(key.toHex())?.state ?? {};
       return value && version && { value, version };
     });
   }

@@ -20,7 +20,7 @@ import { decodeRecord, isSetRecord } from '../core/version/record-codec.js';
 import type { StoredRecord } from '../core/version/record.js';
 import { assert } from '../stdx/assert.js';
 import { byteText } from '../stdx/byte-text.js';
-import { compareBytes, equalBytes, fromHex, toHex } from '../stdx/bytes.js';
+import { compareBytes, equalBytes, fromHex } from '../stdx/bytes.js';
 import { formatDuration } from '../stdx/duration.js';
 import type { Item } from '../stdx/sort/item-format.js';
 import { plainValue, type Origin } from '../store/api/format.js';
@@ -380,7 +380,7 @@ class LogMerge {
     if (!(merge instanceof KeyMerge)) return undefined;
     if (merge.isUnreadable()) {
       tally.unreadable += 1;
-      if (tally.unreadable <= UNREADABLE_KEYS_KEPT) tally.unreadableKeys.push(toHex(subject.key));
+      if (tally.unreadable <= UNREADABLE_KEYS_KEPT) tally.unreadableKeys.push(subject.key.toHex());
       this.#noteMatches(subject, tally);
       return undefined;
     }

@@ -12,7 +12,6 @@ import { writeIdentity } from '../node/identity/identity-file.js';
 import { changesBetween } from '../node/metadata/metadata-store.js';
 import { META_FOLDER } from '../node/wiring/open-directory.js';
 import { assert } from '../stdx/assert.js';
-import { toHex } from '../stdx/bytes.js';
 import { checkFormat, STORE_OPTIONS } from '../store/api/format.js';
 import { recoverShard } from '../store/api/open.js';
 import type { SimMachine } from './sim-machine.js';
@@ -62,7 +61,7 @@ function stateOf(
   { names, vnodes, release }: FormedCluster,
 ): ClusterMetadata {
   const { random, settings } = cluster;
-  const newId = (): string => toHex(random.bytes(8));
+  const newId = (): string => random.bytes(8).toHex();
   const taken = new Set<number>();
   const draw = (): number => {
     const slot = random.nextU32() % SLOT_COUNT;

@@ -11,7 +11,6 @@ import {
 import { StoreDamage } from '../env/store-damage.js';
 import { assert } from '../stdx/assert.js';
 import { byteText } from '../stdx/byte-text.js';
-import { getOrAdd } from '../stdx/maps.js';
 import { countOf } from '../stdx/wording.js';
 import { MemoryFiles } from './memory-files.js';
 import { MemoryLogFolder } from './memory-log-folder.js';
@@ -396,11 +395,11 @@ export class MemoryDisk implements Disk {
   }
 
   #log(name: string): Log {
-    return getOrAdd(this.#logs, name, () => newLog(new MemoryFiles()));
+    return this.#logs.getOrInsertComputed(name, () => newLog(new MemoryFiles()));
   }
 
   #folder(name: string): Folder {
-    return getOrAdd(this.#folders, name, () => newFolder(new MemoryTable()));
+    return this.#folders.getOrInsertComputed(name, () => newFolder(new MemoryTable()));
   }
 }
 

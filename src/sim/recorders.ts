@@ -7,7 +7,6 @@ import type {
   Series,
   SeriesSpec,
 } from '../env/metrics.js';
-import { getOrAdd } from '../stdx/maps.js';
 
 export interface LogLine {
   readonly level: 'debug' | 'info' | 'warn' | 'error';
@@ -108,7 +107,7 @@ export class MetricsRecorder implements Metrics {
 
   #cellOf({ name, labels }: MetricSpec): { value: number } {
     const key = keyOf(name, labels);
-    return getOrAdd(this.#cells, key, () => ({ value: 0 }));
+    return this.#cells.getOrInsertComputed(key, () => ({ value: 0 }));
   }
 }
 

@@ -2,7 +2,6 @@
 import './terminal/load-ink.js';
 import type { ReadStream, WriteStream } from 'node:tty';
 import { render, type Instance } from 'ink';
-import { Deferred } from '../stdx/deferred.js';
 import { App } from './App.js';
 import { Dashboard } from './effects/dashboard.js';
 import type { TickSource, TrafficSwitch } from './source.js';
@@ -63,7 +62,7 @@ export async function runDashboard(source: TickSource, options: DashboardOptions
   const terminal = new Terminal({ stdin: options.stdin, stdout: options.stdout, theme, isSpoken });
   const store = makeStore(terminal, options);
   terminal.onDrain(() => store.dispatch({ type: 'time' }));
-  const ending = new Deferred<End>();
+  const ending = Promise.withResolvers<End>();
   const dashboard = new Dashboard({
     source,
     store,

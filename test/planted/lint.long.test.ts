@@ -155,7 +155,7 @@ describe('lint rules', () => {
     [
       'an import of a type as a value',
       '@typescript-eslint/consistent-type-imports',
-      "import { Deferred } from './deferred.js';\nexport type T = Deferred<number>;\n",
+      "import { Heap } from './heap.js';\nexport type T = Heap<number>;\n",
     ],
     ['any', '@typescript-eslint/no-explicit-any', 'export const f = (x: any): unknown => x;\n'],
     [

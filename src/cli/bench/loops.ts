@@ -1,6 +1,5 @@
 import type { Clock } from '../../env/clock.js';
 import { pause } from '../../env/pause.js';
-import { Deferred } from '../../stdx/deferred.js';
 import type { Tally } from './tally.js';
 
 interface Loop {
@@ -39,7 +38,7 @@ export function openLoop(
   const { clock, perSecond, durationMs, inFlight = MAX_IN_FLIGHT } = loop;
   const startMs = clock.monotonicMs();
   const total = perSecond === 0 ? 0 : (perSecond * durationMs) / 1000;
-  const done = new Deferred<void>();
+  const done = Promise.withResolvers<void>();
   let next = 0;
   let running = 0;
   let fullAtMs = -Infinity;

@@ -3,7 +3,6 @@ import { isUnusual, type NodeReport, type NodeView } from '../../core/views/node
 import type { AlertView } from '../../core/views/status-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { UNKNOWN } from '../../stdx/figures.js';
-import { groupBy } from '../../stdx/maps.js';
 import { formatSize } from '../../stdx/size.js';
 import { countOf } from '../../stdx/wording.js';
 import { flow } from '../output/lines.js';
@@ -116,7 +115,7 @@ const ALERTS_OF_A_KIND = 3;
 
 /** Keeps the first few alerts of each kind, and counts the others in one more. */
 export function fewAlerts(alerts: readonly AlertView[]): readonly AlertView[] {
-  const kinds = groupBy(alerts, ({ severity, code }) => `${severity} ${code}`);
+  const kinds = Map.groupBy(alerts, ({ severity, code }) => `${severity} ${code}`);
   return [...kinds.values()].flatMap((alike) => {
     const next = alike[ALERTS_OF_A_KIND];
     if (next === undefined || alike.length === ALERTS_OF_A_KIND + 1) return alike;

@@ -1,7 +1,7 @@
 import type { KvError, ReplicaReport } from '../../core/errors.js';
 import { formatVersion } from '../../core/version/version.js';
 import { textWidth, wrapText } from '../../host/text-width.js';
-import { toHex, utf8DecodeStrict } from '../../stdx/bytes.js';
+import { utf8DecodeStrict } from '../../stdx/bytes.js';
 import { isPrintable } from '../../stdx/inert-text.js';
 import type { Paint, Role } from '../output/colour.js';
 import { cleanText } from '../output/show-key.js';
@@ -73,7 +73,7 @@ function conditionLines({ condition }: KvError): readonly string[] {
 function valueText(value: Uint8Array | undefined): string {
   if (value === undefined) return '(too large to show)';
   const text = utf8DecodeStrict(value);
-  if (text === undefined) return `0x${toHex(value)}`;
+  if (text === undefined) return `0x${value.toHex()}`;
   return isPrintable(text) && text === text.trim() ? text : cleanText(JSON.stringify(text));
 }
 

@@ -4,7 +4,6 @@ import { quoteBytes } from '../../core/quote-bytes.js';
 import { compareStamps, type Stamp } from '../../core/version/version.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { byteText } from '../../stdx/byte-text.js';
-import { toHex } from '../../stdx/bytes.js';
 import type { KeyRecord } from '../data/records.js';
 import type { Warning } from '../output/envelope.js';
 import {
@@ -39,7 +38,7 @@ export interface MirrorPair {
 
 /** Returns a mirror's prefix as its marks spell it. */
 export function prefixText({ prefix }: MirrorPair): string {
-  return toHex(prefix?.subarray(0, PREFIX_BYTES_MAX) ?? new Uint8Array(0));
+  return (prefix?.subarray(0, PREFIX_BYTES_MAX) ?? new Uint8Array(0)).toHex();
 }
 
 /** Names the mark which says that keys with this prefix came from `side`. */
@@ -211,6 +210,6 @@ export class LoopGuard {
   #covers(origin: string, { key, version }: Versioned): boolean {
     if (version.ms > (this.#origins.get(origin) ?? NO_STAMP).ms + COVERS_MS) return false;
     const prefix = origin.slice(origin.lastIndexOf(':') + 1);
-    return toHex(key.subarray(0, prefix.length / 2)) === prefix;
+    return key.subarray(0, prefix.length / 2).toHex() === prefix;
   }
 }

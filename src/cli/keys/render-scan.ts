@@ -3,7 +3,7 @@ import type { Sibling } from '../../core/operations.js';
 import { formatVersion } from '../../core/version/version.js';
 import { encodeKey, encodeValue, type KeyEncoding } from '../../host/key-encoding.js';
 import { clipText, padText, textWidth } from '../../host/text-width.js';
-import { toHex, utf8DecodeStrict } from '../../stdx/bytes.js';
+import { utf8DecodeStrict } from '../../stdx/bytes.js';
 import { inertJson, isPrintable } from '../../stdx/inert-text.js';
 import { formatSize } from '../../stdx/size.js';
 import { timeText } from '../output/lines.js';
@@ -95,7 +95,7 @@ export function scanItem(entry: ScanEntry, { namespace, encoding, keysOnly }: Sc
     encoding: named.encoding,
     namespace,
     sizeBytes,
-    context: context && toHex(context),
+    context: context?.toHex(),
     siblings: siblings?.map((one) => ({ ...encodeValue(one.value), ...timesOf(one) })),
     ...(keysOnly || (siblings?.length ?? 1) > 1 ? {} : encodeValue(value)),
     ...timesOf(entry),
@@ -113,7 +113,7 @@ function timesOf({ version, expiresAtMs }: Sibling): object {
 /** Keeps a value on one line, and keeps it from controlling the terminal. */
 export function valueText(value: Uint8Array): string {
   const text = utf8DecodeStrict(value);
-  if (text === undefined) return `0x${toHex(value)}`;
+  if (text === undefined) return `0x${value.toHex()}`;
   if (text === '' || isPrintable(text)) return text;
   return inertJson(JSON.stringify(text));
 }

@@ -1,7 +1,7 @@
 import type { KvClient, ReadOptions } from '../../client/client.js';
 import type { GetResult } from '../../client/get-result.js';
 import { KvError } from '../../core/errors.js';
-import { toHex, utf8DecodeStrict } from '../../stdx/bytes.js';
+import { utf8DecodeStrict } from '../../stdx/bytes.js';
 import { formatSize } from '../../stdx/size.js';
 import { timeText } from '../output/lines.js';
 import type { RenderOptions } from '../output/render-options.js';
@@ -46,7 +46,7 @@ export function siblingLines(
     return [
       ...(i === 0 ? [] : ['']),
       `${paint('bold', `sibling ${i + 1}`)}  ${paint('dim', facts.join('  '))}`,
-      ...(isText ? text.split('\n') : [toHex(value)]).map((line) => `  ${line}`),
+      ...(isText ? text.split('\n') : [value.toHex()]).map((line) => `  ${line}`),
     ];
   });
 }

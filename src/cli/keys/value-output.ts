@@ -1,7 +1,7 @@
 import type { ReadResult } from '../../client/client.js';
 import { badUsage } from '../../core/errors.js';
 import { encodeKey, type KeyEncoding } from '../../host/key-encoding.js';
-import { concatBytes, toHex, utf8DecodeStrict, utf8Encode } from '../../stdx/bytes.js';
+import { concatBytes, utf8DecodeStrict, utf8Encode } from '../../stdx/bytes.js';
 import { inertLines } from '../../stdx/inert-text.js';
 import { formatSize } from '../../stdx/size.js';
 import { keyCommand, showKey } from '../output/show-key.js';
@@ -55,7 +55,7 @@ export function frameValues(
 }
 
 function formed(key: Uint8Array, value: Uint8Array, form: ValueForm): Uint8Array {
-  if (form.hex) return utf8Encode(toHex(value));
+  if (form.hex) return utf8Encode(value.toHex());
   if (!form.onTerminal || form.raw) return value;
   const text = utf8DecodeStrict(value);
   if (text === undefined || CONTROL.test(text)) {

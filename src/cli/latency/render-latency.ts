@@ -1,7 +1,6 @@
 import type { LatencyFigures, LatencyView, NodeLatency } from '../../core/latency/latency-views.js';
 import { wrapText } from '../../host/text-width.js';
 import { UNKNOWN } from '../../stdx/figures.js';
-import { listAt } from '../../stdx/maps.js';
 import { namesText } from '../../stdx/wording.js';
 import { figuresOf, type Figure } from '../../wording/figure-columns.js';
 import {
@@ -27,7 +26,7 @@ export function latencyFacts({ viewedFrom, atMs, ...result }: LatencyView): Fact
     message: cause === 'unreachable' ? 'no response' : cause,
   });
   const groups = new Map<string, string[]>();
-  for (const { node, cause } of result.uncounted) listAt(groups, cause).push(node);
+  for (const { node, cause } of result.uncounted) groups.getOrInsert(cause, []).push(node);
   return {
     viewedFrom,
     atMs,

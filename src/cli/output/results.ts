@@ -9,7 +9,6 @@ import { livenessAt } from '../../core/views/packed-liveness.js';
 import type { OwnersView, RingView } from '../../core/views/ring-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { encodeKey, encodeValue, type KeyEncoding } from '../../host/key-encoding.js';
-import { toHex } from '../../stdx/bytes.js';
 import type { PlannedRingView } from '../ring/show-view.js';
 import { missingWarnings, type Facts, type MissingPart, type Warning } from './envelope.js';
 
@@ -29,7 +28,7 @@ export function readItem(
     version: result.version === undefined ? undefined : formatVersion(result.version),
     expiresAt:
       result.expiresAtMs === undefined ? undefined : new Date(result.expiresAtMs).toISOString(),
-    context: result.context && toHex(result.context),
+    context: result.context?.toHex(),
     ageMs: result.ageMs,
     coordinator: result.coordinator,
     tookMs: result.tookMs,
@@ -58,7 +57,7 @@ export function writtenItem(key: Uint8Array, encoding: KeyEncoding, result: Writ
     encoding: named.encoding,
     version: formatVersion(result.version),
     overwrittenBy: result.overwrittenBy && formatVersion(result.overwrittenBy),
-    context: result.context && toHex(result.context),
+    context: result.context?.toHex(),
     acks: result.acks,
     coordinator: result.coordinator,
     tookMs: result.tookMs,

@@ -1,5 +1,5 @@
 import { clipText } from '../../host/text-width.js';
-import { toHex, utf8DecodeStrict } from '../../stdx/bytes.js';
+import { utf8DecodeStrict } from '../../stdx/bytes.js';
 import { isPrintable, keyText } from '../../stdx/inert-text.js';
 import { shellQuote } from '../../stdx/shell-words.js';
 
@@ -33,7 +33,7 @@ export function keyCommand(
 ): string {
   const text = utf8DecodeStrict(key);
   const isText = text !== undefined && isPrintable(text);
-  const typed = [isText ? text : toHex(key), ...operands];
+  const typed = [isText ? text : key.toHex(), ...operands];
   const allFlags = isText ? flags : ['--key-encoding hex', ...flags];
   const words = typed.map(shellQuote);
   return typed.some((word) => word.startsWith('-'))

@@ -3,7 +3,6 @@ import type { KeySelection } from '../../core/backup/key-selection.js';
 import { badUsage } from '../../core/errors.js';
 import { withoutBraces } from '../../core/scan/scan-filter.js';
 import { KEY_ENCODINGS } from '../../host/key-encoding.js';
-import { toHex } from '../../stdx/bytes.js';
 import { parseKey } from '../keys/keys.js';
 
 /** A key may contain a comma, so these flags are repeated instead. */
@@ -38,6 +37,7 @@ export function selectionOf(
       if (text === '') throw badUsage(`--${name} is empty: leave it out to restore all keys`);
       return parseKey(text, flags['key-encoding']);
     });
-  const listOf = (items: readonly Uint8Array[]): string[] => [...new Set(items.map(toHex))].sort();
+  const listOf = (items: readonly Uint8Array[]): string[] =>
+    [...new Set(items.map((bytes) => bytes.toHex()))].sort();
   return { prefixes: listOf(parsed('prefix')), tags: listOf(parsed('tag').map(withoutBraces)) };
 }

@@ -1,6 +1,5 @@
 import { KvError } from '../../core/errors.js';
 import { abridge, LOGGED_KEY_BYTES } from '../../stdx/abridge.js';
-import { toHex } from '../../stdx/bytes.js';
 import { shareClass } from '../../stdx/share-class.js';
 import { bytesOf, type BytesLike } from '../input/arguments.js';
 
@@ -100,8 +99,8 @@ export function entriesOf(entries: Iterable<readonly [key: BytesLike, value: Byt
       value: bytesOf(`the value of entries[${i}]`, value),
     };
   });
-  const last = new Map(list.map(({ bytes, value }) => [toHex(bytes), value]));
-  return { keys: list, values: list.map(({ bytes, value }) => last.get(toHex(bytes)) ?? value) };
+  const last = new Map(list.map(({ bytes, value }) => [bytes.toHex(), value]));
+  return { keys: list, values: list.map(({ bytes, value }) => last.get(bytes.toHex()) ?? value) };
 }
 
 function listOf<T>(name: string, given: Iterable<T>): readonly T[] {

@@ -1,6 +1,5 @@
 import { KvError } from '../../core/errors.js';
 import type { Clock, Timer } from '../../env/clock.js';
-import { Deferred } from '../../stdx/deferred.js';
 
 export interface OpenCallsParts {
   readonly clock: Clock;
@@ -16,7 +15,7 @@ export interface OpenCallsParts {
  */
 export class OpenCalls {
   readonly #parts: OpenCallsParts;
-  readonly #done = new Deferred<void>();
+  readonly #done = Promise.withResolvers<void>();
   #state: 'open' | 'closing' | 'draining' | 'closed' = 'open';
   #calls = 0;
   /** Calls that are a single request, and so end by their own timeout. */

@@ -9,7 +9,6 @@ import { NAMESPACE_FLAG } from '../../cli/namespace/namespace-flags.js';
 import { adviceLines, document } from '../../cli/output/lines.js';
 import { getItem } from '../../cli/output/results.js';
 import { showKey } from '../../cli/output/show-key.js';
-import { toHex } from '../../stdx/bytes.js';
 
 /** Lists the concurrent values of a key. */
 export default class SiblingsShow extends ClientCommand {
@@ -57,7 +56,7 @@ export default class SiblingsShow extends ClientCommand {
           '',
           ...siblingLines(result, flags.hex, renderOptions),
           '',
-          `context ${toHex(context)}`,
+          `context ${context.toHex()}`,
           ...(values.length > 1 ? adviceLines(['kv help siblings resolve'], renderOptions) : []),
         ]);
       },

@@ -12,7 +12,6 @@ import type { PlanReport } from '../../core/rebalance/plan-views.js';
 import type { TopologyPlan } from '../../core/rebalance/topology-plan.js';
 import type { NodeReport } from '../../core/views/node-views.js';
 import { inBackground } from '../../pacing/incremental.js';
-import { listAt } from '../../stdx/maps.js';
 import { each, type Steps } from '../../stdx/steps.js';
 import { namesText } from '../../stdx/wording.js';
 import type { ContextParts, PeerDirectory } from '../services.js';
@@ -256,7 +255,7 @@ export class PlanDriver {
       // that no node gains.
       if (isDone && (nodeId !== ownId || this.#parts.hasDriven(plan))) continue;
       const what = report?.waitsFor ?? TO_BEGIN;
-      listAt(lacking, what).push(peers.nameOf(nodeId));
+      lacking.getOrInsert(what, []).push(peers.nameOf(nodeId));
     }
     const reasons = [...lacking].sort(([a], [b]) => Number(a === AT_WORK) - Number(b === AT_WORK));
     return reasons.slice(0, MAX_REASONS).map(([what, names]) => {

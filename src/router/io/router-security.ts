@@ -17,7 +17,6 @@ import type { ListenerEnv } from '../../server/grpc/grpc-listener.js';
 import { RELOAD_MS, reportExpiries, TlsDirectory } from '../../server/tls/tls-directory.js';
 import type { Inbound } from '../../server/tls/tls-inbound.js';
 import { Refusals } from '../../server/tls/tls-refusals.js';
-import { toHex } from '../../stdx/bytes.js';
 import { ClientRights } from './client-rights.js';
 import { RouterAuthenticator } from './router-authenticator.js';
 import { refusal, routerRefusal } from './router-refusal.js';
@@ -119,7 +118,7 @@ export class RouterSecurity {
       clock: this.#parts.clock,
       tasks: this.#tasks,
       dispatcher: running.dispatcher,
-      workerId: toHex(running.dispatcher.context.random.bytes(8)),
+      workerId: running.dispatcher.context.random.bytes(8).toHex(),
       anonymousClients: () => this.#anonymousClients(),
       ended: () => this.#review(),
     });

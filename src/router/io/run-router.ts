@@ -21,7 +21,6 @@ import { processLog } from '../../server/process/process-log.js';
 import { clearReadyFile, writeReadyFile } from '../../server/process/ready-file.js';
 import { exposedPorts } from '../../server/settings/server-config.js';
 import { formatAddress } from '../../stdx/address.js';
-import { Deferred } from '../../stdx/deferred.js';
 import type { RouterConfig } from './router-settings.js';
 import type { WorkerStatus } from './router-worker.js';
 import { WORKER_MARK, WorkerPool } from './worker-pool.js';
@@ -77,7 +76,7 @@ export async function runRouter(options: RunRouterOptions): Promise<DaemonEnd> {
 /** What a router has once, however many workers it has: the HTTP port, the report and the ready file. */
 class Primary {
   readonly workers: Workers;
-  readonly failed = new Deferred<KvError>();
+  readonly failed = Promise.withResolvers<KvError>();
   readonly #config: RouterConfig;
   readonly #log: PinoLogger;
   readonly #release: string;

@@ -5,7 +5,6 @@ import { SlotMap, type ValuedRun } from '../../core/repair/slot-map.js';
 import { slotOf } from '../../core/ring/token.js';
 import { decodeDataKey } from '../../core/version/data-key.js';
 import { byteText } from '../../stdx/byte-text.js';
-import { getOrAdd } from '../../stdx/maps.js';
 import type { SimMachine } from '../sim-machine.js';
 import { watermarkOnDisk } from './watermark-on-disk.js';
 
@@ -56,6 +55,6 @@ export class GainedCutOffs {
   }
 
   #highestOf(machine: string, namespace: number): SlotMap {
-    return getOrAdd(this.#highest, `${machine} ${namespace}`, () => new SlotMap());
+    return this.#highest.getOrInsertComputed(`${machine} ${namespace}`, () => new SlotMap());
   }
 }

@@ -1,7 +1,7 @@
 import { endedMs } from '../../core/repair/cut-offs.js';
 import { DATA_KEYS } from '../../core/version/data-key.js';
 import { decodeRecord, type DecodedRecord } from '../../core/version/record-codec.js';
-import { equalBytes, toHex } from '../../stdx/bytes.js';
+import { equalBytes } from '../../stdx/bytes.js';
 import {
   isExpiredValue,
   expiryKey,
@@ -53,7 +53,7 @@ function firstWrong(disk: MemoryDisk): string | undefined {
     if (typeof copy !== 'object') continue;
     const expiresAtMs = valueExpiresAtMs(copy);
     if (expiresAtMs !== undefined && !has(disk, expiryKey({ expiresAtMs, dataKey })))
-      return `has no expiry index entry for ${toHex(dataKey)}`;
+      return `has no expiry index entry for ${dataKey.toHex()}`;
     const isListedApart = has(
       disk,
       tombstoneKey(dataKey, 'expired'),
@@ -61,14 +61,14 @@ function firstWrong(disk: MemoryDisk): string | undefined {
     );
     const isListed = has(disk, tombstoneKey(dataKey), stampValue(copy.version));
     if (copy.tombstone && !isListed && !(isExpiredValue(copy) && isListedApart))
-      return `has no tombstone index entry for ${toHex(dataKey)}`;
+      return `has no tombstone index entry for ${dataKey.toHex()}`;
   }
   for (const key of disk.keys(SHARD_FOLDER, TOMBSTONES)) {
     const dataKey = readTombstoneKey(key);
     const copy = dataKey && copyOf(disk, dataKey);
     // An unreadable record may have been a tombstone.
     if (typeof copy !== 'string' && copy?.tombstone !== true)
-      return `has an index entry for a missing tombstone, ${toHex(key)}`;
+      return `has an index entry for a missing tombstone, ${key.toHex()}`;
   }
   return undefined;
 }

@@ -4,7 +4,6 @@ import { encodeDataKey } from '../../core/version/data-key.js';
 import { decodeRecord } from '../../core/version/record-codec.js';
 import type { Random } from '../../env/random.js';
 import type { DataCall, PeerHandler, Transport } from '../../env/transport.js';
-import { toHex } from '../../stdx/bytes.js';
 import type { NodeRun } from '../node-run.js';
 import type { SimProcess } from '../sim-process.js';
 import { delegating, withHandler } from './handler-tap.js';
@@ -83,5 +82,5 @@ function isValue({ namespace, key, record }: WriteRequest): boolean {
 }
 
 function nameOf(name: string, key: Uint8Array): string {
-  return `${name} ${toHex(key)}`;
+  return `${name} ${key.toHex()}`;
 }

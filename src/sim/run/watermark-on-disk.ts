@@ -1,7 +1,6 @@
 import { SlotMap } from '../../core/repair/slot-map.js';
 import { slotOf } from '../../core/ring/token.js';
 import { decodeDataKey } from '../../core/version/data-key.js';
-import { getOrAdd } from '../../stdx/maps.js';
 import { SHARD_FOLDER, unsealRuns, watermarkKey } from '../../store/api/format.js';
 import type { MemoryDisk } from '../memory-disk.js';
 
@@ -15,7 +14,7 @@ const NOTHING = new SlotMap();
 /** Decodes a namespace's purge watermarks. The map is empty if they are unreadable. */
 export function watermarksIn(key: Uint8Array, value: Uint8Array | undefined): SlotMap {
   if (value === undefined) return NOTHING;
-  return getOrAdd(seen, value, () => new SlotMap(unsealRuns(key, value)));
+  return seen.getOrInsertComputed(value, () => new SlotMap(unsealRuns(key, value)));
 }
 
 /**

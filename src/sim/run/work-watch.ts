@@ -1,5 +1,4 @@
 import { BUDGET } from '../../core/pace-limits.js';
-import { getOrAdd } from '../../stdx/maps.js';
 import type { NodeRun } from '../node-run.js';
 import type { Findings } from './findings.js';
 
@@ -21,7 +20,7 @@ export class WorkWatch {
       const name = `${work} on ${machine.name}`;
       // Other classes have steps that pay without waiting, such as the first page of a scan.
       const spent = process.cpu !== undefined && work === 'streaming' ? (seconds[work] ?? 0) : 0;
-      const seen = getOrAdd(this.#seen, name, () => ({
+      const seen = this.#seen.getOrInsertComputed(name, () => ({
         turns,
         spent,
         starved: 0,

@@ -1,6 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import type { Sibling } from '../../core/operations.js';
-import { concatBytes, toHex, utf8Encode } from '../../stdx/bytes.js';
+import { concatBytes, utf8Encode } from '../../stdx/bytes.js';
 import { sortedByName } from '../../stdx/compare-names.js';
 import { keyText } from '../../stdx/inert-text.js';
 import { messageOf } from './deadline.js';
@@ -89,7 +89,7 @@ export class KeyBrowser {
     } catch (error) {
       return { namespaces, error: messageOf(error), isLoading: false, triedAt: state().now };
     }
-    const added = found.map((one) => ({ id: toHex(one.key), text: keyText(one.key), ...one }));
+    const added = found.map((one) => ({ id: one.key.toHex(), text: keyText(one.key), ...one }));
     const all = [...(isFirst ? [] : browse.rows), ...sortedByName(added, ({ text }) => text)];
     const rows = [...new Map(all.map((row) => [row.id, row])).values()].slice(-KEPT_KEYS);
     const { now } = state();
@@ -162,7 +162,7 @@ export class KeyBrowser {
 }
 
 function rowOf({ key, value, version = NO_VERSION, expiresAtMs }: ChangedKey): KeyRow {
-  const shown = { id: toHex(key), text: keyText(key), sizeBytes: value?.length ?? 0 };
+  const shown = { id: key.toHex(), text: keyText(key), sizeBytes: value?.length ?? 0 };
   return { key, version, expiresAtMs, isGone: value === undefined, ...shown };
 }
 

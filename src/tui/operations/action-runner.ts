@@ -1,5 +1,4 @@
 import { errorMessage } from '../../stdx/as-error.js';
-import { Deferred } from '../../stdx/deferred.js';
 import { shellQuote } from '../../stdx/shell-words.js';
 import { pasted } from '../text/advice.js';
 import type { NodeAction } from './node-actions.js';
@@ -10,7 +9,7 @@ import type { WatchParts } from '../effects/watch-parts.js';
 export class ActionRunner {
   readonly #parts: WatchParts<'requireOperator' | 'command'>;
   #abandoned = new AbortController();
-  #answer = new Deferred<undefined>();
+  #answer = Promise.withResolvers<undefined>();
 
   constructor(parts: WatchParts<'requireOperator' | 'command'>) {
     this.#parts = parts;
@@ -43,7 +42,7 @@ export class ActionRunner {
     };
     const confirm = async (): Promise<void> => {
       signal.throwIfAborted();
-      this.#answer = new Deferred();
+      this.#answer = Promise.withResolvers();
       show({ kind: 'asking', name: action.isFinal === true ? node : undefined, typed: '' });
       await this.#answer.promise;
       signal.throwIfAborted();

@@ -1,5 +1,5 @@
 import type { Sibling } from '../../core/operations.js';
-import { toHex, utf8DecodeStrict } from '../../stdx/bytes.js';
+import { utf8DecodeStrict } from '../../stdx/bytes.js';
 import { inertLine } from '../../stdx/inert-text.js';
 import { formatSize } from '../../stdx/size.js';
 
@@ -25,7 +25,7 @@ export function valueLines(values: readonly Pick<Sibling, 'value'>[]): readonly 
 function dump(bytes: Uint8Array): readonly string[] {
   return Array.from({ length: Math.ceil(bytes.length / ROW_BYTES) }, (_, row) => {
     const part = bytes.subarray(row * ROW_BYTES, (row + 1) * ROW_BYTES);
-    const hex = toHex(part).replace(/.{4}/g, '$& ').padEnd(40);
+    const hex = part.toHex().replace(/.{4}/g, '$& ').padEnd(40);
     const text = String.fromCharCode(...part).replace(/[^ -~]/g, '.');
     return `${(row * ROW_BYTES).toString(16).padStart(4, '0')}  ${hex} ${text}`;
   });

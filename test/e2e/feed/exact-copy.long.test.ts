@@ -16,7 +16,7 @@ import {
 } from '../../../src/core/metadata/cluster-metadata.js';
 import { defaultLevelOf } from '../../../src/core/mode-rules.js';
 import { SystemClock } from '../../../src/host/system-clock.js';
-import { toHex, utf8Encode } from '../../../src/stdx/bytes.js';
+import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { piped } from '../../support/data/piped.js';
 import { RealCluster } from '../../support/processes/real-cluster.js';
 import { Stage } from '../../support/processes/stage.js';
@@ -50,8 +50,8 @@ async function create(mode: NamespaceMode, name = `space${names++}`): Promise<st
 
 async function contentOf(namespace: string): Promise<unknown> {
   return (await collect(client.scan({ namespace }))).map((entry) => [
-    toHex(entry.key),
-    (entry.siblings ?? [entry]).map(({ value, expiresAtMs }) => [toHex(value), expiresAtMs]),
+    entry.key.toHex(),
+    (entry.siblings ?? [entry]).map(({ value, expiresAtMs }) => [value.toHex(), expiresAtMs]),
   ]);
 }
 

@@ -7,7 +7,6 @@ import {
   type NamespaceMode,
 } from '../../../src/core/metadata/cluster-metadata.js';
 import { defaultLevelOf } from '../../../src/core/mode-rules.js';
-import { toHex } from '../../../src/stdx/bytes.js';
 import { shellWords } from '../../../src/stdx/shell-words.js';
 import { RealCluster } from '../../support/processes/real-cluster.js';
 import { Stage } from '../../support/processes/stage.js';
@@ -42,8 +41,8 @@ async function create(mode: NamespaceMode, defaultTtlMs?: number): Promise<strin
 
 async function contentOf(namespace: string): Promise<unknown[]> {
   return (await collect(client.scan({ namespace }))).map((entry) => [
-    toHex(entry.key),
-    (entry.siblings ?? [entry]).map((one) => `${toHex(one.value)} ${one.expiresAtMs}`).sort(),
+    entry.key.toHex(),
+    (entry.siblings ?? [entry]).map((one) => `${one.value.toHex()} ${one.expiresAtMs}`).sort(),
   ]);
 }
 

@@ -7,7 +7,7 @@ import { AdminService } from '../../../src/generated/kv/v1/admin.js';
 import { KvClient as GrpcKv } from '../../../src/generated/kv/v1/kv.js';
 import { SystemClock } from '../../../src/host/system-clock.js';
 import { Connection } from '../../../src/rpc/connection.js';
-import { toHex, utf8Encode } from '../../../src/stdx/bytes.js';
+import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { RealCluster } from '../../support/processes/real-cluster.js';
 import { WarmStage } from '../../support/processes/warm-stage.js';
 
@@ -85,7 +85,7 @@ describe('siblings mode', () => {
     const [text, json, late] = await Promise.all([
       kv('get c -n carts'),
       kv('get c -n carts --json'),
-      kv(`siblings resolve c -n carts --keep 2 --causal-context ${toHex(stale)}`),
+      kv(`siblings resolve c -n carts --keep 2 --causal-context ${stale.toHex()}`),
     ]);
     expect([text.code, json.code, late.code]).toEqual([4, 4, 4]);
     expect(text.stdout).toMatch(/^sibling 1 .*\n {2}milk\n\nsibling 2 .*\n {2}1b5b324a\n$/);
@@ -96,7 +96,7 @@ describe('siblings mode', () => {
       expect(await kv(`siblings resolve c -n carts ${choice}`)).toMatchObject({ code: 2 });
     expect(await texts('c', carts)).toHaveLength(2);
 
-    const seen = `--causal-context ${toHex(read.context ?? stale)}`;
+    const seen = `--causal-context ${(read.context ?? stale).toHex()}`;
     expect(await kv(`siblings resolve c -n carts --keep 1 ${seen}`)).toMatchObject({ code: 0 });
     expect(await texts('c', carts)).toEqual(['milk']);
     await kv('delete c -n carts');

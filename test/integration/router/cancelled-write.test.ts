@@ -4,7 +4,6 @@ import { KvError } from '../../../src/core/errors.js';
 import type { ClientResult } from '../../../src/core/operations.js';
 import { KvService, PutRequest } from '../../../src/generated/kv/v1/kv.js';
 import { formatAddress } from '../../../src/stdx/address.js';
-import { Deferred } from '../../../src/stdx/deferred.js';
 import { openRouterPort } from '../../support/rpc/router-port.js';
 
 const KEY = Uint8Array.of(1);
@@ -12,7 +11,7 @@ const GET = { kind: 'get', namespace: 'default', key: KEY, level: '', trace: fal
 const LATER = { ms: Date.now() + 1_000, logical: 0, writerHi: 1, writerLo: 1 };
 
 it('a router does not restamp a unary write that its caller has cancelled', async () => {
-  const received = new Deferred<(result: ClientResult | KvError) => void>();
+  const received = Promise.withResolvers<(result: ClientResult | KvError) => void>();
   const kinds: string[] = [];
   const { endpoint, router } = await openRouterPort({
     execute: ({ kind }, done) => {

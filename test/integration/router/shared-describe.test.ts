@@ -8,7 +8,6 @@ import {
 } from '../../../src/generated/kv/v1/admin.js';
 import { ROUTER_LIMITS } from '../../../src/router/router-limits.js';
 import { formatAddress } from '../../../src/stdx/address.js';
-import { Deferred } from '../../../src/stdx/deferred.js';
 import { openRouterPort, type RouterPortOptions } from '../../support/rpc/router-port.js';
 import { testAuthority } from '../../support/security/certificates.js';
 
@@ -31,7 +30,7 @@ function caller(endpoint: Endpoint, secured: ChannelCredentials) {
  * Each response has the number of its request as the cluster's name.
  */
 async function heldBack(options: RouterPortOptions = {}) {
-  const [first, released] = [new Deferred<void>(), new Deferred<void>()];
+  const [first, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   let requests = 0;
   const port = await openRouterPort({
     ...options,

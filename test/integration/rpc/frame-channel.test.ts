@@ -14,18 +14,17 @@ import { GrpcListener } from '../../../src/server/grpc/grpc-listener.js';
 import { rawMethod } from '../../../src/server/grpc/raw-method.js';
 import type { FrameServerCall } from '../../../src/server/grpc/serving-stream.js';
 import { SessionWindow } from '../../../src/server/grpc/session-window.js';
-import { Deferred } from '../../../src/stdx/deferred.js';
 import { defined } from '../../support/defined.js';
 import { realEnv } from '../../support/rpc/grpc-fixtures.js';
 
 let listener: GrpcListener;
 let port: number;
-let served: Deferred<FrameServerCall>;
+let served: PromiseWithResolvers<FrameServerCall>;
 
 /** Starts a server that echoes every message. */
 beforeEach(async () => {
   listener = new GrpcListener('client', realEnv());
-  served = new Deferred();
+  served = Promise.withResolvers();
   const session = (call: FrameServerCall): void => {
     const channel: FrameChannel = new FrameChannel(call, (frame) => channel.write(frame));
     call.sendMetadata(new Metadata());

@@ -13,7 +13,6 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { KvService } from '../../../src/generated/kv/v1/kv.js';
 import { CHANNEL_OPTIONS } from '../../../src/rpc/channel-options.js';
 import { rawMethod } from '../../../src/server/grpc/raw-method.js';
-import { Deferred } from '../../../src/stdx/deferred.js';
 
 const CLIENT_LAYER = 'clientCall.call.call.child.underlyingCalls.0.call.child';
 const POOL = 'channel.internalChannel.subchannelPool';
@@ -38,7 +37,7 @@ const FIELDS = [
 const objects: Record<string, unknown> = {};
 const server = new Server();
 const listening = createServer();
-const served = new Deferred<ServerDuplexStream<Buffer, Buffer>>();
+const served = Promise.withResolvers<ServerDuplexStream<Buffer, Buffer>>();
 let client: Client;
 let clientCall: ReturnType<typeof client.makeBidiStreamRequest<Buffer, Buffer>>;
 

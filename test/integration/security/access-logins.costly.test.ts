@@ -12,7 +12,6 @@ import { KvService } from '../../../src/generated/kv/v1/kv.js';
 import { UsersService } from '../../../src/generated/kv/v1/users.js';
 import { hashPassword } from '../../../src/host/security/scrypt.js';
 import { SystemClock } from '../../../src/host/system-clock.js';
-import { Deferred } from '../../../src/stdx/deferred.js';
 import { realEnv } from '../../support/rpc/grpc-fixtures.js';
 import { EXPIRED, NOT_YET_VALID, testAuthority } from '../../support/security/certificates.js';
 import { openSecuredPort, rawCall, type SecuredPort } from '../../support/security/secured-port.js';
@@ -41,12 +40,12 @@ let clock: ShiftedClock;
 let starting: KvError | undefined;
 let port: SecuredPort;
 let forwarded: AdminCall[];
-let response: Deferred<void>;
+let response: PromiseWithResolvers<void>;
 const connections: ClientConnection[] = [];
 
 beforeEach(async () => {
   forwarded = [];
-  response = new Deferred();
+  response = Promise.withResolvers();
   clock = new ShiftedClock();
   starting = undefined;
   port = await openSecuredPort({

@@ -6,7 +6,7 @@ import { recordOf } from '../../../bench/size/start-log.js';
 import { DATA_KEYS } from '../../../src/core/version/data-key.js';
 import type { BatchOperation, DamageCut, RecordStorage } from '../../../src/env/storage.js';
 import { LogRecorder } from '../../../src/sim/recorders.js';
-import { compareBytes, toHex } from '../../../src/stdx/bytes.js';
+import { compareBytes } from '../../../src/stdx/bytes.js';
 import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { LevelDisk } from '../../../src/store/io/level/level-disk.js';
 import { LogDisk } from '../../../src/store/log/log-disk.js';
@@ -43,7 +43,7 @@ async function contentOf(storage: RecordStorage): Promise<readonly string[]> {
   const found: string[] = [];
   try {
     for await (const { key, value } of storage.iterate(DATA_KEYS))
-      found.push(`${toHex(key)} ${value.length}`);
+      found.push(`${key.toHex()} ${value.length}`);
   } finally {
     await storage.close();
   }

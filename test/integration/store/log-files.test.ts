@@ -14,7 +14,6 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { OpenFiles } from '../../../src/host/open-files.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
-import { Deferred } from '../../../src/stdx/deferred.js';
 import { SpaceRelease } from '../../../src/store/io/files/file-log-folder.js';
 import { LevelDisk } from '../../../src/store/io/level/level-disk.js';
 
@@ -66,8 +65,8 @@ describe('the open files of a folder', () => {
   });
 
   it('are never closed during a read', async () => {
-    const end = new Deferred<undefined>();
-    const opened = new Deferred<undefined>();
+    const end = Promise.withResolvers<undefined>();
+    const opened = Promise.withResolvers<undefined>();
     const reading = files.use('a', 'read', async (descriptor) => {
       opened.resolve(undefined);
       await end.promise;
@@ -110,7 +109,7 @@ describe('the space of a removed file', () => {
 
   it('is freed in steps after its last reader finishes', async () => {
     await rm(join(path, 'a'));
-    const unread = new Deferred<undefined>();
+    const unread = Promise.withResolvers<undefined>();
     const freed = release.add(file, unread.promise);
     // Wait as long as it takes to free another file that has no readers.
     const other = await open(join(path, 'b'), 'w+');

@@ -6,7 +6,6 @@ import { PurgeSchedule } from '../../../src/node/repair/purge-schedule.js';
 import { RepairReplica } from '../../../src/node/repair/repair-replica.js';
 import type { ScheduledFault } from '../../../src/sim/faults/fault.js';
 import { replacing } from '../../../src/sim/run/replacing.js';
-import { toHex } from '../../../src/stdx/bytes.js';
 import { DurableHlc } from '../../../src/store/hlc-service.js';
 import type * as ResetModule from '../../../src/store/loss/reset-after-data-loss.js';
 import { PurgeWatermarks } from '../../../src/store/purge-watermarks.js';
@@ -53,13 +52,13 @@ vi.mock('../../../src/store/write-batch.js', async (importOriginal) => {
     constructor(rules: WriteBatchModule.BatchRules) {
       const newKeys = new Set<string>();
       const watermarkMsOf: typeof rules.watermarkMsOf = (dataKey) =>
-        newKeys.has(toHex(dataKey)) ? 0 : rules.watermarkMsOf(dataKey);
+        newKeys.has(dataKey.toHex()) ? 0 : rules.watermarkMsOf(dataKey);
       super({ ...rules, watermarkMsOf });
       this.#newKeys = newKeys;
     }
 
     override add(...[one, before]: Parameters<WriteBatchModule.WriteBatch['add']>): void {
-      if (isNewRecord(one)) this.#newKeys.add(toHex(one.pending.dataKey));
+      if (isNewRecord(one)) this.#newKeys.add(one.pending.dataKey.toHex());
       super.add(one, before);
     }
   }

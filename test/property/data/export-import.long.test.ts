@@ -5,7 +5,7 @@ import { exportWriter } from '../../../src/cli/data/export.js';
 import { openSource } from '../../../src/cli/data/import-source.js';
 import type { KeyRecord } from '../../../src/cli/data/records.js';
 import { FILE_FORMATS } from '../../../src/cli/data/table.js';
-import { toHex, utf8Encode } from '../../../src/stdx/bytes.js';
+import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { piped } from '../../support/data/piped.js';
 
 const awkward = fc.constantFrom(
@@ -30,8 +30,8 @@ const anyRecords = fc.array(
 const RUNS = { numRuns: 100 };
 
 const comparable = ({ key, values }: KeyRecord): unknown => [
-  toHex(key),
-  values.map(({ value, expiresAtMs }) => [toHex(value), expiresAtMs]),
+  key.toHex(),
+  values.map(({ value, expiresAtMs }) => [value.toHex(), expiresAtMs]),
 ];
 
 it.each(FILE_FORMATS)('reads back any %s export without options', async (format) => {

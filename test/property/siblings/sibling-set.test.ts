@@ -21,7 +21,6 @@ import {
 import { encodeDataKey } from '../../../src/core/version/data-key.js';
 import { decodeRecord } from '../../../src/core/version/record-codec.js';
 import type { Version } from '../../../src/core/version/version.js';
-import { toHex } from '../../../src/stdx/bytes.js';
 import { itemHash } from '../../../src/store/hash-tree/item-hash.js';
 
 const keyOf = (namespace: number, byte: number): Uint8Array =>
@@ -124,7 +123,7 @@ it('a set has the documented layout', () => {
   const [dot, expiry] = ['000000000005 0000 0000000000000001', '000000000009'];
   const receipt = `${dot} ${PUT.request}`;
   const layout = `02 02 ${dot} ${expiry} 0001 ${dot} 0001 ${receipt} 0001 ${receipt} ${expiry} 00000001 01`;
-  expect(toHex(encoded.subarray(0, -4))).toBe(layout.replaceAll(' ', ''));
+  expect(encoded.subarray(0, -4).toHex()).toBe(layout.replaceAll(' ', ''));
 });
 
 it('sets with the same version and expiry have different hashes', () => {

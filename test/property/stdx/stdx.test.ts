@@ -6,7 +6,6 @@ import {
   equalBytes,
   fromHex,
   readU48be,
-  toHex,
   utf8DecodeStrict,
   utf8Encode,
   writeU48be,
@@ -31,7 +30,7 @@ it('byte strings have a total order that matches their hex encoding', async () =
   await check(fc.tuple(bytes, bytes), ([a, b]) => {
     const order = Math.sign(compareBytes(a, b));
     expect(order).toBe(-Math.sign(compareBytes(b, a)) + 0);
-    const [left, right] = [toHex(a), toHex(b)];
+    const [left, right] = [a.toHex(), b.toHex()];
     expect(order).toBe(left < right ? -1 : Number(left > right));
     expect(equalBytes(a, b)).toBe(order === 0);
   });
@@ -39,7 +38,7 @@ it('byte strings have a total order that matches their hex encoding', async () =
 
 it('hex and UTF-8 round-trip', async () => {
   await check(bytes, (value) => {
-    expect(fromHex(toHex(value))).toEqual(value);
+    expect(fromHex(value.toHex())).toEqual(value);
   });
   await check(fc.string({ unit: 'binary' }), (text) => {
     expect(utf8DecodeStrict(utf8Encode(text))).toBe(text);

@@ -4,7 +4,6 @@ import { DATA_KEYS } from '../../../src/core/version/data-key.js';
 import { restoredCluster } from '../../../src/restore/by-node/restored-cluster.js';
 import { createNamespace, NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
 import { clientAddressOf } from '../../../src/sim/sim-machine.js';
-import { Deferred } from '../../../src/stdx/deferred.js';
 import { SHARD_FOLDER } from '../../../src/store/format.js';
 import {
   backUp,
@@ -155,7 +154,7 @@ describe('a backup of three nodes', () => {
   it('fails if ownership changes before the seal, and works on the new ring', async () => {
     await cluster.join('n4');
     const { placementEpoch } = cluster.view('n1').metadata;
-    const ready = new Deferred<void>();
+    const ready = Promise.withResolvers<void>();
     mount.prepare = () => ready.promise;
     await cluster.call('n1', { action: 'create', order: SPEC });
     await cluster.change('n1', { action: 'commit' });
@@ -174,7 +173,7 @@ describe('a backup of three nodes', () => {
     'never lists a namespace that was dropped before the seal (%j)',
     async (namespaces, end, parts) => {
       await addNamespace(cluster, NAMESPACE);
-      const ready = new Deferred<void>();
+      const ready = Promise.withResolvers<void>();
       mount.prepare = () => ready.promise;
       await cluster.call('n1', { action: 'create', order: { ...SPEC, namespaces } });
       const { admin } = cluster.at('n1').node;
@@ -190,7 +189,7 @@ describe('a backup of three nodes', () => {
     [[], `namespace ${NAMESPACE} was created as the backup began`],
     [['default'], 'done'],
   ])('never omits a namespace that the driver did not know (%j)', async (namespaces, end) => {
-    const ready = new Deferred<void>();
+    const ready = Promise.withResolvers<void>();
     mount.prepare = () => ready.promise;
     await cluster.call('n1', { action: 'create', order: { ...SPEC, namespaces } });
     await addNamespace(cluster, NAMESPACE);

@@ -6,7 +6,6 @@ import { BackupPart } from '../../../src/node/backup/backup-part.js';
 import { Acceptor } from '../../../src/node/serial/acceptor.js';
 import { NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
 import { utf8Decode } from '../../../src/stdx/bytes.js';
-import { Deferred } from '../../../src/stdx/deferred.js';
 import { backUp, endOfBackup, MemoryMount, SPEC } from '../../support/backup/backup-cluster.js';
 import { withLittleUpkeep, type BootedCluster } from '../../support/cluster/booted-cluster.js';
 import {
@@ -53,7 +52,7 @@ async function bank({ collects = true } = {}) {
 
 /** Starts a backup, and stops it before or after its seal. The result lets it finish, and returns its id. */
 async function heldAtSeal(cluster: BootedCluster, when: 'before' | 'after') {
-  const [reached, go] = [new Deferred<void>(), new Deferred<void>()];
+  const [reached, go] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   const hold = inMethod(
     BackupPart.prototype,
     'seal',
@@ -143,7 +142,7 @@ describe('a backup during transfers', () => {
   it('finishes a transfer that was answered, but whose intent is still there', async () => {
     const { cluster, backups, hooks, call } = await bank();
     hooks.intercept = ({ kind }) =>
-      kind === 'resolve' ? new Deferred<never>().promise : undefined;
+      kind === 'resolve' ? Promise.withResolvers<never>().promise : undefined;
     await call(transfer('a', 'b', 5));
     await cluster.scheduler.advance(50);
     hooks.intercept = undefined;
@@ -228,7 +227,7 @@ describe('an earlier moment', () => {
     const atMs = Math.floor(nowOf(cluster));
     await wait(5);
     hooks.intercept = ({ kind }) =>
-      kind === 'resolve' ? new Deferred<never>().promise : undefined;
+      kind === 'resolve' ? Promise.withResolvers<never>().promise : undefined;
     await call(transfer('a', 'b', 1));
     await wait(100);
     // No barrier has run, as at a gap in the history.

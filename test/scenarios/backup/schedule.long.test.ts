@@ -1,7 +1,6 @@
 import { beforeEach, expect, it } from 'vitest';
 import { decodeSnapshot, encodeSnapshot } from '../../../src/core/metadata/metadata-codec.js';
 import type { StatusView } from '../../../src/core/views/status-views.js';
-import { Deferred } from '../../../src/stdx/deferred.js';
 import {
   backUp,
   BackupCluster,
@@ -77,7 +76,7 @@ it('a node that counts fewer backups is told what the others expired', async () 
 });
 
 it('retention goes on, and reports no restart, if another backup begins meanwhile', async () => {
-  const pruning = new Deferred<void>();
+  const pruning = Promise.withResolvers<void>();
   mount.pruning = pruning.promise;
   mount.keptFromMs.set('n1', 7).set('n2', 7).set('n3', 5);
   await cluster.until(() => mount.retentions.length === 6, 2 * MINUTE_MS);

@@ -3,7 +3,7 @@ import type { HotQuery } from '../../../src/core/hot/hot-views.js';
 import type { ClientRequest } from '../../../src/core/operations.js';
 import { tokenOf } from '../../../src/core/ring/token.js';
 import { createNamespace, NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
-import { toHex, utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
+import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
 
 function get(key: string, namespace = 'default'): ClientRequest {
@@ -143,10 +143,10 @@ describe('KV_HOT_KEY', () => {
     expect(metrics.value('kv_hot_key_operations_per_second')).toBe(900);
     const logs = cluster.machines().map(({ log }) => log.lines);
     const shared = JSON.stringify([tick, logs], (_, value: unknown) =>
-      value instanceof Uint8Array ? toHex(value) : value,
+      value instanceof Uint8Array ? value.toHex() : value,
     );
     const token = tokenOf(canary.key);
-    for (const trace of ['canary', toHex(canary.key), String(token), token.toString(16)])
+    for (const trace of ['canary', canary.key.toHex(), String(token), token.toString(16)])
       expect(shared).not.toContain(trace);
 
     await cluster.scheduler.advance(5000);

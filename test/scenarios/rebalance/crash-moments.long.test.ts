@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { toHex } from '../../../src/stdx/bytes.js';
 import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { MOVE_MS } from '../../support/cluster/changing-cluster.js';
 import { momentsOf, type Moment } from '../../support/rebalance/crash-moments.js';
@@ -39,7 +38,9 @@ async function leftBy(
   const entries = ['meta', SHARD_FOLDER].flatMap((folder) =>
     store.disk
       .keys(folder, ALL)
-      .map((key) => `${toHex(key)}=${toHex(store.disk.valueOf(folder, key) ?? new Uint8Array())}`),
+      .map(
+        (key) => `${key.toHex()}=${(store.disk.valueOf(folder, key) ?? new Uint8Array()).toHex()}`,
+      ),
   );
   return [sentBefore, ...entries].join('\n');
 }

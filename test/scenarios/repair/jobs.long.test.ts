@@ -9,7 +9,6 @@ import type {
 import { SLOT_SIZE } from '../../../src/core/ring/token.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
-import { Deferred } from '../../../src/stdx/deferred.js';
 import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { unsealRuns } from '../../../src/store/sealed-runs.js';
 import { repairTimesKey } from '../../../src/store/system-keys.js';
@@ -129,7 +128,7 @@ describe('a repair job', () => {
   it('reports transfers within a range and keeps the counts if the range fails', async () => {
     const key = cluster.keyWhere('n1', (replicas) => !replicas.includes('n1'));
     const [owner = ''] = cluster.replicas('n1', key);
-    const outage = new Deferred<void>();
+    const outage = Promise.withResolvers<void>();
     // Only n1 can repair, and its last request waits for the outage.
     beforeRequest = async (from, kind) => {
       if (from === 'n1' && kind !== 'complete') return;

@@ -3,7 +3,6 @@ import type { ScanOptions } from '../../../src/client/scan.js';
 import type { TransactionScope } from '../../../src/client/transaction.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { createNamespace, NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
-import { Deferred } from '../../../src/stdx/deferred.js';
 import { BootedCluster, withLittleUpkeep } from '../../support/cluster/booted-cluster.js';
 
 const WHERE = { namespace: NAMESPACE };
@@ -26,7 +25,7 @@ async function threeNodes() {
   };
   /** Starts a transaction that conflicts once on `{t}n`, and then runs `inTurn`. */
   const takeTurn = async (inTurn: () => Promise<unknown>) => {
-    const hasTurn = new Deferred<void>();
+    const hasTurn = Promise.withResolvers<void>();
     const done = attemptsOf(async (t, attempt) => {
       await increment(t, '{t}n');
       if (attempt === 1) await kv.add('{t}n', 1, WHERE);
@@ -76,7 +75,7 @@ it('new transactions do not overtake those that wait', async () => {
 
 it('a transaction on other keys of the tag does not wait for the queue', async () => {
   const { cluster, attemptsOf, takeTurn } = await threeNodes();
-  await takeTurn(() => new Deferred<void>().promise);
+  await takeTurn(() => Promise.withResolvers<void>().promise);
   const ended: string[] = [];
   const run = async (key: string): Promise<void> => {
     await attemptsOf((t) => increment(t, key));
@@ -88,7 +87,7 @@ it('a transaction on other keys of the tag does not wait for the queue', async (
 
 it('a stuck transaction loses its turn before the others time out', async () => {
   const { cluster, attemptsOf, takeTurn } = await threeNodes();
-  await takeTurn(() => new Deferred<void>().promise);
+  await takeTurn(() => Promise.withResolvers<void>().promise);
   const attempts = await cluster.run(times(5, () => attemptsOf((t) => increment(t, '{t}n'))));
   expect(Math.max(...attempts)).toBeLessThanOrEqual(3);
 });

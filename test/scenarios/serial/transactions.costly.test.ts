@@ -7,7 +7,6 @@ import { LaneWrite } from '../../../src/node/serial/lane-write.js';
 import { Resolver } from '../../../src/node/serial/resolver.js';
 import { NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
-import { Deferred } from '../../../src/stdx/deferred.js';
 import { withLittleUpkeep } from '../../support/cluster/booted-cluster.js';
 import { A, B, D, SerialCluster, X } from '../../support/serial/serial-cluster.js';
 import {
@@ -24,11 +23,11 @@ type Stage = Awaited<ReturnType<typeof wideCluster>>;
 
 /** On a new node, `a` decides this, and `b` gets the intent. */
 const TRANSFER = [add('a', -1), add('b', 1)];
-const NEVER = new Deferred<StepResult>().promise;
+const NEVER = Promise.withResolvers<StepResult>().promise;
 
 /** Holds back the next step of a kind, until the test calls the result. */
 function delay({ hooks }: Stage, kind: Step['kind']): () => void {
-  const gate = new Deferred<void>();
+  const gate = Promise.withResolvers<void>();
   hooks.intercept = (step, _, run) => {
     if (step.kind !== kind) return undefined;
     hooks.intercept = undefined;
@@ -461,7 +460,7 @@ it('a transaction says that it was contended, whichever node coordinates it', as
 it('a full ledger keeps further intents waiting, but not plain writes', async () => {
   const stage = await wideCluster();
   const value = 'v'.repeat(700_000);
-  const resume = new Deferred<void>();
+  const resume = Promise.withResolvers<void>();
   // `busy` then decides, and `{t}` gets the intents.
   for (let i = 0; i < 5; i++) await stage.call(transact([add('busy', 0), add(`x${i}`, 0)]));
   stage.hooks.intercept = (step, _, run) =>

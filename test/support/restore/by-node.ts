@@ -14,7 +14,6 @@ import { SeededRandom } from '../../../src/sim/seeded-random.js';
 import { peerAddressOf } from '../../../src/sim/sim-machine.js';
 import { SimProcess } from '../../../src/sim/sim-process.js';
 import { utf8Decode } from '../../../src/stdx/bytes.js';
-import { Deferred } from '../../../src/stdx/deferred.js';
 import { LogDisk } from '../../../src/store/log/log-disk.js';
 import { STORE_OPTIONS } from '../../../src/store/store-options.js';
 import { ChangingCluster } from '../cluster/changing-cluster.js';
@@ -77,12 +76,12 @@ export class RestoredCluster extends ChangingCluster {
     const machine = this.machine(name);
     if ((await readIdentity(machine.disk)) !== undefined) return true;
     const clock = new SimProcess(name, this.scheduler, machine.clock);
-    const crashed = new Deferred<boolean>();
+    const crashed = Promise.withResolvers<boolean>();
     let left = steps;
     const disk = machine.disk.session(() => {
       if (--left >= 0) return undefined;
       crashed.resolve(false);
-      return new Deferred<void>().promise;
+      return Promise.withResolvers<void>().promise;
     });
     const base = { disk, clock, random: this.random, log: machine.log.logger(name) };
     const filled = restoreDirectory({

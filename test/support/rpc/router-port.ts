@@ -5,7 +5,6 @@ import type { Clock } from '../../../src/env/clock.js';
 import { RouterServer } from '../../../src/router/io/grpc/router-server.js';
 import { RouterSecurity } from '../../../src/router/io/router-security.js';
 import { Router } from '../../../src/router/router.js';
-import { Deferred } from '../../../src/stdx/deferred.js';
 import { writeTlsDir, type TestAuthority } from '../security/certificates.js';
 import { TestMetadata } from '../security/users.js';
 import { temporaryDir } from '../temporary-dir.js';
@@ -43,7 +42,7 @@ export async function openRouterPort(options: RouterPortOptions = {}): Promise<R
     },
   });
   const security = new RouterSecurity({ ...env, tlsDir: tls?.tlsDir, isGuarded: false });
-  const ready = new Deferred<void>();
+  const ready = Promise.withResolvers<void>();
   const router: Router = new Router({
     ...env,
     endpoints: [{ host, port: node.port }],

@@ -5,7 +5,6 @@ import type { Disk, LogRemovals, RemovalGroup } from '../../../src/env/storage.j
 import { Pacer } from '../../../src/pacing/pacer.js';
 import { followedLog } from '../../../src/sim/log-view.js';
 import { replacing } from '../../../src/sim/run/replacing.js';
-import { toHex } from '../../../src/stdx/bytes.js';
 import { Removal } from '../../../src/store/clear/removal.js';
 import type { GroupRequest, RemovalRequest } from '../../../src/store/clear/remove-data.js';
 import { SHARD_FOLDER } from '../../../src/store/format.js';
@@ -120,7 +119,7 @@ export class RemovalUnderTest extends PlacedUnderTest {
     const keys = this.disk
       .rawKeys(SHARD_FOLDER, DATA_KEYS)
       .filter((key) => namespaceOfData(key) === namespace);
-    return keys.map((key) => toHex(defined(this.disk.rawValue(SHARD_FOLDER, key))));
+    return keys.map((key) => defined(this.disk.rawValue(SHARD_FOLDER, key)).toHex());
   }
 
   count(namespace: number): number {

@@ -2,7 +2,6 @@ import { expect } from 'vitest';
 import { SLOT_SIZE, slotOf } from '../../../src/core/ring/token.js';
 import { DATA_KEYS } from '../../../src/core/version/data-key.js';
 import { versionOfRecord } from '../../../src/core/version/record-codec.js';
-import { toHex } from '../../../src/stdx/bytes.js';
 import { Prng } from '../../../src/stdx/prng.js';
 import type { RemovalRequest } from '../../../src/store/clear/remove-data.js';
 import { SHARD_FOLDER } from '../../../src/store/format.js';
@@ -68,7 +67,7 @@ class RemovalRun {
     // A lone record among those that stay leaves its segment not worth rewriting after the drop.
     if (namespace === 100) shapes.push({ ...this.#draw(this.#doomed), value: new Uint8Array(1) });
     await this.#under.settle(Promise.all(shapes.map((shape) => this.#under.put(shape))));
-    for (const shape of shapes) this.#model.set(toHex(keyAt(shape)), shape);
+    for (const shape of shapes) this.#model.set(keyAt(shape).toHex(), shape);
   }
 
   /** Removes beside late writes, which race with the scan. A crash may interrupt it at any step. */
@@ -108,7 +107,7 @@ class RemovalRun {
     await turn();
     const keys = disk.rawKeys(SHARD_FOLDER, DATA_KEYS);
     const stored = keys.map((key) => [
-      toHex(key),
+      key.toHex(),
       versionOfRecord(defined(disk.valueOf(SHARD_FOLDER, key))).ms,
     ]);
     const wanted = [...this.#model].map(([key, { ms }]) => [key, ms]);

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { ExternalSort } from '../../../src/restore/external-sort.js';
 import type { Scratch } from '../../../src/restore/work-folder.js';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';
-import { concatBytes, toHex } from '../../../src/stdx/bytes.js';
+import { concatBytes } from '../../../src/stdx/bytes.js';
 import type { Item } from '../../../src/stdx/sort/item-format.js';
 
 it.each([0, 1, 4_000])('sorts %i items through a few files, and deletes them', async (count) => {
@@ -30,7 +30,7 @@ it.each([0, 1, 4_000])('sorts %i items through a few files, and deletes them', a
     sort.add(item);
     if (sort.isFull) await sort.spill();
   }
-  const text = ({ key, value }: Item): string => `${toHex(key)} ${toHex(value)}`;
+  const text = ({ key, value }: Item): string => `${key.toHex()} ${value.toHex()}`;
   const sorted: string[] = [];
   for await (const page of sort.sorted()) sorted.push(...page.map(text));
   expect(sorted).toEqual(items.map(text).sort());

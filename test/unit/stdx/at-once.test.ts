@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest';
 import { eachAtOnce } from '../../../src/stdx/at-once.js';
-import { Deferred } from '../../../src/stdx/deferred.js';
 
 describe('eachAtOnce', () => {
   it('starts all items in order, within the concurrency limit', async () => {
@@ -19,7 +18,7 @@ describe('eachAtOnce', () => {
   });
 
   it('starts nothing after a failure and rejects once running items finish', async () => {
-    const slow = new Deferred<void>();
+    const slow = Promise.withResolvers<void>();
     const begun: string[] = [];
     let isOver = false;
     const all = eachAtOnce(['slow', 'failing', 'late'], 2, async (item) => {

@@ -9,7 +9,6 @@ import {
   readU16be,
   readU32be,
   readU48be,
-  toHex,
   utf8Decode,
   utf8DecodeStrict,
   utf8Encode,
@@ -59,8 +58,7 @@ describe('byte strings', () => {
 });
 
 describe('hex digits', () => {
-  it('are written two per byte and parsed case-insensitively', () => {
-    expect(toHex(bytes(0, 0x0f, 0xa5))).toBe('000fa5');
+  it('are parsed case-insensitively', () => {
     expect(fromHex('000FA5')).toEqual(bytes(0, 0x0f, 0xa5));
     expect(fromHex('')).toEqual(bytes());
   });
@@ -83,7 +81,7 @@ describe('big-endian integers', () => {
     writeU16be(target, 0, 0x0102);
     writeU32be(target, 2, 0xfffefdfc);
     writeU48be(target, 6, 0xf1f2_f3f4_f5f6);
-    expect(toHex(target)).toBe('0102fffefdfcf1f2f3f4f5f6');
+    expect(target.toHex()).toBe('0102fffefdfcf1f2f3f4f5f6');
     expect(readU16be(target, 0)).toBe(0x0102);
     expect(readU32be(target, 2)).toBe(0xfffefdfc);
     expect(readU48be(target, 6)).toBe(0xf1f2_f3f4_f5f6);

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { hex32, toHex, utf8Encode } from '../../../src/stdx/bytes.js';
+import { hex32, utf8Encode } from '../../../src/stdx/bytes.js';
 import { crc32c } from '../../../src/stdx/crc32c.js';
 import { hash64 } from '../../../src/stdx/hash64.js';
 import { murmur3_x86_32 } from '../../../src/stdx/murmur3.js';
@@ -69,7 +69,7 @@ describe('hash64', () => {
     const view = new DataView(output.buffer);
     view.setUint32(0, lo, true);
     view.setUint32(4, hi, true);
-    expect(toHex(output)).toBe(expected);
+    expect(output.toHex()).toBe(expected);
   });
 
   it('depends on the key', () => {

@@ -1,24 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { Deferred } from '../../../src/stdx/deferred.js';
 import { Semaphore, SemaphoreFull } from '../../../src/stdx/semaphore.js';
-
-describe('a deferred promise', () => {
-  it('is settled once', async () => {
-    const deferred = new Deferred<number>();
-    expect(deferred.settled).toBe(false);
-    deferred.resolve(1);
-    deferred.resolve(2);
-    deferred.reject(new Error('too late'));
-    expect(deferred.settled).toBe(true);
-    await expect(deferred.promise).resolves.toBe(1);
-  });
-
-  it('can be rejected', async () => {
-    const deferred = new Deferred<number>();
-    deferred.reject(new Error('lost'));
-    await expect(deferred.promise).rejects.toThrow('lost');
-  });
-});
 
 describe('a semaphore', () => {
   it('grants its permits immediately, then serves waiters in order', async () => {

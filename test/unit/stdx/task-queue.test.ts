@@ -1,12 +1,13 @@
 import { expect, it } from 'vitest';
-import { Deferred } from '../../../src/stdx/deferred.js';
 import { TaskQueue } from '../../../src/stdx/task-queue.js';
 
 it('starts a task once the one before has failed, and tells only its caller', async () => {
-  const [queue, gate] = [new TaskQueue(), new Deferred<void>()];
+  const [queue, gate] = [new TaskQueue(), Promise.withResolvers<void>()];
   const first = queue.run(() => gate.promise);
-  const second = queue.run(async () => gate.settled);
+  let hasFailed = false;
+  const second = queue.run(async () => hasFailed);
   await Promise.resolve();
+  hasFailed = true;
   gate.reject(new Error('broken'));
 
   await expect(first).rejects.toThrow('broken');

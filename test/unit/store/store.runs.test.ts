@@ -4,7 +4,6 @@ import { STORE_LIMITS } from '../../../src/core/store-limits.js';
 import { DATA_KEYS } from '../../../src/core/version/data-key.js';
 import { encodeRecord } from '../../../src/core/version/record-codec.js';
 import { compareBytes } from '../../../src/stdx/bytes.js';
-import { Deferred } from '../../../src/stdx/deferred.js';
 import { checkCopy, keyAfter } from '../../../src/store/background-store.js';
 import type { ApplyOutcome } from '../../../src/store/mutation.js';
 import type { RecordChange } from '../../../src/store/record-change.js';
@@ -118,7 +117,7 @@ it('a run that is out of order or repeats a key is still merged correctly', asyn
 it.each(['before', 'after'])(
   'a live write that is synced during the search wins, if it began %s the run',
   async (when) => {
-    const search = new Deferred<void>();
+    const search = Promise.withResolvers<void>();
     slowSearch = search.promise;
     under.gate.shut('sync');
     const early = when === 'before' ? under.apply({ key: NAMES[9]!, ms: 9 }) : undefined;

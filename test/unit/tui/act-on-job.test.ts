@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest';
 import type { TopologyView } from '../../../src/core/rebalance/topology-views.js';
-import { Deferred } from '../../../src/stdx/deferred.js';
 import { fakeTick, SIX_NODES } from '../../support/tui/fake-cluster.js';
 import { fakeRepair, fakeTopology } from '../../support/tui/fake-plan.js';
 import { open } from './open-dashboard.js';
@@ -60,7 +59,7 @@ describe('job polling', () => {
 
   it('never overlaps requests and stops while the display is frozen', async () => {
     const source = changing();
-    const late = new Deferred<TopologyView>();
+    const late = Promise.withResolvers<TopologyView>();
     source.topologyResponse = () => late.promise;
     const { tty, see } = open({ initialView: 'ring' }, [80, 24], source);
     await see('plan p-12');

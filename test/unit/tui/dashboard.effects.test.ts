@@ -7,7 +7,6 @@ import { defined } from '../../support/defined.js';
 import { HOT_VIEW } from '../../support/views/traffic-views.js';
 import { busy } from './states.js';
 import type { HintsDone } from '../../../src/core/views/hint-views.js';
-import { Deferred } from '../../../src/stdx/deferred.js';
 import { ENTER, LEAVE, open } from './open-dashboard.js';
 
 describe('the dashboard', () => {
@@ -56,7 +55,7 @@ describe('the dashboard', () => {
     tty.type('P');
     await see('kv hints pause n4  y confirm');
     expect(source.acted).toEqual([]);
-    const one = new Deferred<HintsDone>();
+    const one = Promise.withResolvers<HintsDone>();
     source.hintsResponse = async ({ name }) =>
       name === 'n1' ? await one.promise : { node: name, hints: 10 };
     confirm('y');

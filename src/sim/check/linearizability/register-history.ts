@@ -1,5 +1,4 @@
 import { compareVersions, formatVersion } from '../../../core/version/version.js';
-import { listAt } from '../../../stdx/maps.js';
 import type { HistoryOperation, HistoryVersion } from '../../workload/history.js';
 import {
   ttlStartMs,
@@ -103,7 +102,8 @@ function effectsBefore({
     operation.kind === 'write' ? contents[operation.content]! : NOTHING,
   );
   const byValue = new Map<string | undefined, number[]>();
-  for (const [effect, { value }] of contentOfEffect.entries()) listAt(byValue, value).push(effect);
+  for (const [effect, { value }] of contentOfEffect.entries())
+    byValue.getOrInsert(value, []).push(effect);
   const all = effects.map((_, effect) => effect);
   return (call) => {
     const { operation } = calls[call]!;

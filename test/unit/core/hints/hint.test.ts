@@ -11,11 +11,11 @@ import {
 } from '../../../../src/core/hints/hint.js';
 import { decodeMarkKey, encodeMarkKey } from '../../../../src/node/hints/dirty-slots.js';
 import { refusalOf, windowLeftMs } from '../../../../src/node/hints/hint-bounds.js';
-import { compareBytes, toHex } from '../../../../src/stdx/bytes.js';
+import { compareBytes } from '../../../../src/stdx/bytes.js';
 
 const u32 = fc.integer({ min: 0, max: 0xffff_ffff });
 const u48 = fc.integer({ min: 0, max: 2 ** 48 - 1 });
-const target = fc.uint8Array({ minLength: 8, maxLength: 8 }).map(toHex);
+const target = fc.uint8Array({ minLength: 8, maxLength: 8 }).map((bytes) => bytes.toHex());
 const ids: fc.Arbitrary<HintId> = fc.record({
   target,
   storedMs: u48,
@@ -99,6 +99,6 @@ describe('hint limits', () => {
 
 it('a dirty-slot key encodes its namespace and slot', () => {
   const mark = { namespace: 3, slot: 0xfffff };
-  expect(toHex(encodeMarkKey(mark))).toBe('6d7200000003000fffff');
+  expect(encodeMarkKey(mark).toHex()).toBe('6d7200000003000fffff');
   expect(decodeMarkKey(encodeMarkKey(mark))).toEqual(mark);
 });

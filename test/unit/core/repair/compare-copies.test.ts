@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { RecordDigest } from '../../../../src/core/messages.js';
 import { compareCopies, type ReplicaList } from '../../../../src/core/repair/compare-copies.js';
-import { toHex, utf8Decode, utf8Encode } from '../../../../src/stdx/bytes.js';
+import { utf8Decode, utf8Encode } from '../../../../src/stdx/bytes.js';
 
 interface Shape {
   readonly ms: number;
@@ -22,7 +22,7 @@ function list(
   const keys = Object.keys(copies).sort();
   return {
     copies: keys.map((key) => ({ dataKey: utf8Encode(key), digest: digest(copies[key]!) })),
-    unreadable: new Set(unreadable.map((key) => toHex(utf8Encode(key)))),
+    unreadable: new Set(unreadable.map((key) => utf8Encode(key).toHex())),
     watermarkMs,
   };
 }

@@ -27,7 +27,7 @@ import {
   maxReplyBodyBytes,
   maxRequestBodyBytes,
 } from '../../../../src/rpc/wire/serial-message.js';
-import { toHex, utf8Encode } from '../../../../src/stdx/bytes.js';
+import { utf8Encode } from '../../../../src/stdx/bytes.js';
 
 const key = utf8Encode('k');
 const version = { ms: 2 ** 47 + 5, logical: 65_535, writerHi: 2 ** 32 - 1, writerLo: 7 };
@@ -264,7 +264,8 @@ describe('stored Paxos state', () => {
   });
 
   it('keeps its bytes across releases', () => {
-    expect([stored, ...cases.map(([, , value]) => value)].map(toHex)).toMatchInlineSnapshot(`
+    expect([stored, ...cases.map(([, , value]) => value)].map((bytes) => bytes.toHex()))
+      .toMatchInlineSnapshot(`
       [
         "7002000000010000000200016b0169",
         "01800000000005ffffffffffff00000008800000000005ffffffffffff000000070001000000020169800000000005ffffffffffff0000000767bc016591d032df00000000000300000009000001000000022d350001000000016b800000000005ffffffffffff0000000740cae00d",

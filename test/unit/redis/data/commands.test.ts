@@ -4,7 +4,7 @@ import { KeyDraft, NEVER, NEW_CONTENT, type Entry } from '../../../../src/redis/
 import { isHash, storeString, stringIn } from '../../../../src/redis/data/stored-value.js';
 import { SeededRandom } from '../../../../src/sim/seeded-random.js';
 import { assert } from '../../../../src/stdx/assert.js';
-import { fromHex, toHex } from '../../../../src/stdx/bytes.js';
+import { fromHex } from '../../../../src/stdx/bytes.js';
 import { plain } from '../../../support/redis/data-stage.js';
 
 const WRONG_TYPE = '-WRONGTYPE Operation against a key holding the wrong kind of value';
@@ -137,9 +137,9 @@ it('stores a hash in the documented bytes, and escapes a string that looks like 
   const draft = emptyDraft();
   run(draft, 'HSET h f vv');
   const hash = draft.changes.get('h')?.entry?.stored ?? new Uint8Array(0);
-  expect(toHex(hash)).toBe(`${MARK}01 00000001 66 00000002 7676`.replaceAll(' ', ''));
+  expect(hash.toHex()).toBe(`${MARK}01 00000001 66 00000002 7676`.replaceAll(' ', ''));
   const escaped = storeString(hash);
-  expect(toHex(escaped)).toBe(`${MARK}00${toHex(hash)}`);
+  expect(escaped.toHex()).toBe(`${MARK}00${hash.toHex()}`);
   expect(stringIn(escaped)).toEqual(hash);
 });
 

@@ -3,7 +3,6 @@ import { expect, it } from 'vitest';
 import { MemoryDisk } from '../../../../src/sim/memory-disk.js';
 import { SeededRandom } from '../../../../src/sim/seeded-random.js';
 import { drawnSurvivors } from '../../../../src/sim/survivors.js';
-import { Deferred } from '../../../../src/stdx/deferred.js';
 import { Prng } from '../../../../src/stdx/prng.js';
 import { contentOf, drawBatch, openLog } from '../../../support/store/log-harness.js';
 
@@ -24,7 +23,7 @@ class ManyLives {
   readonly #chance: SeededRandom;
   readonly #disk = new MemoryDisk({ hold: () => this.#step() });
   #stepsLeft = 0;
-  #death = new Deferred<undefined>();
+  #death = Promise.withResolvers<undefined>();
   #hasLog = false;
   #acknowledged: Content = new Map();
   /** The content if the batch in flight was written. */
@@ -38,7 +37,7 @@ class ManyLives {
   async run(): Promise<void> {
     for (let incarnation = 0; incarnation < LIVES; incarnation++) {
       this.#stepsLeft = 1 + this.#random.int(MAX_STEPS);
-      this.#death = new Deferred();
+      this.#death = Promise.withResolvers();
       await Promise.race([this.#live(1_000 * incarnation), this.#death.promise]);
       this.#disk.crash(this.#random.int(2) === 0 ? 'kept' : drawnSurvivors(this.#chance));
     }

@@ -3,7 +3,6 @@ import type { Disk, Storage } from '../../../../src/env/storage.js';
 import { LatencyMeter } from '../../../../src/measures/latency-meter.js';
 import { MemoryDisk } from '../../../../src/sim/memory-disk.js';
 import { SeededRandom } from '../../../../src/sim/seeded-random.js';
-import { Deferred } from '../../../../src/stdx/deferred.js';
 import { LOG_FOLDER } from '../../../../src/store/format.js';
 import { HashTree } from '../../../../src/store/hash-tree/hash-tree.js';
 import { NOTHING_REPLACED } from '../../../../src/store/log/frame.js';
@@ -70,7 +69,7 @@ it('a segment outlives two checkpoints, so the last one can be lost', async () =
 it('only one checkpoint waits behind a slow one', async () => {
   const index = await nextIndex();
   const storage = await openLog(disk, { isStarted: false });
-  const slow = new Deferred<void>();
+  const slow = Promise.withResolvers<void>();
   const flush = vi.spyOn(index, 'flush').mockReturnValueOnce(slow.promise);
   for (let i = 0; i < 30; i++) await put(storage, 'dkey', i);
   slow.resolve();
@@ -125,12 +124,12 @@ it('--accept-loss removes lost values from the index, wherever it was interrupte
 
   for (let crashAt = 1, isDone = false; !isDone; crashAt++) {
     const copy = disk.copy();
-    const reached = new Deferred<boolean>();
+    const reached = Promise.withResolvers<boolean>();
     let steps = 0;
     const session = copy.session((step) => {
       if (step === 'read' || ++steps < crashAt) return undefined;
       reached.resolve(false);
-      return new Deferred<void>().promise;
+      return Promise.withResolvers<void>().promise;
     });
     isDone = await Promise.race([reached.promise, open(session).then(() => true)]);
     copy.crash('kept');
@@ -143,7 +142,7 @@ it('--accept-loss removes lost values from the index, wherever it was interrupte
 it('a verification finds no mismatch when the collector frees a value in its snapshot', async () => {
   const under = new StoreUnderTest();
   const env = envOn(disk, under);
-  const opened = new Deferred<readonly [Storage, HashTree]>();
+  const opened = Promise.withResolvers<readonly [Storage, HashTree]>();
   under.store = await Store.open({
     env: { ...env, meter: new LatencyMeter(env.clock) },
     readiness: { fail: (error) => void under.failures.push(error) },

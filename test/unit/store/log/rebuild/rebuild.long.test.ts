@@ -3,7 +3,7 @@ import type { KeyBounds } from '../../../../../src/env/storage.js';
 import { MemoryDisk } from '../../../../../src/sim/memory-disk.js';
 import { SeededRandom } from '../../../../../src/sim/seeded-random.js';
 import { drawnSurvivors } from '../../../../../src/sim/survivors.js';
-import { compareBytes, toHex } from '../../../../../src/stdx/bytes.js';
+import { compareBytes } from '../../../../../src/stdx/bytes.js';
 import { Prng } from '../../../../../src/stdx/prng.js';
 import { ItemBuffer } from '../../../../../src/stdx/sort/item-buffer.js';
 import { RunMerge } from '../../../../../src/stdx/sort/run-merge.js';
@@ -176,9 +176,9 @@ it('runs sort by key, and keep the log order of equal keys', async () => {
   const merge = await RunMerge.open(CHANGE_FORMAT, runs);
   const merged: string[] = [];
   for (let change = merge.first; change !== undefined; change = merge.first) {
-    merged.push(`${toHex(change.key())} ${change.value()[0]}`);
+    merged.push(`${change.key().toHex()} ${change.value()[0]}`);
     if (!merge.advance()) await merge.load();
   }
   added.sort(([a], [b]) => compareBytes(a, b));
-  expect(merged).toEqual(added.map(([key, value]) => `${toHex(key)} ${value}`));
+  expect(merged).toEqual(added.map(([key, value]) => `${key.toHex()} ${value}`));
 });
