@@ -40,6 +40,11 @@ export class Scheduler {
     return this.#nowMs;
   }
 
+  /** Returns a scheduler with a time and events of its own. Only one of the two may run at a time. */
+  separate(): Scheduler {
+    return new Scheduler(this.#turns);
+  }
+
   /** Events run so far. */
   executed(): number {
     return this.#executed;

@@ -4,28 +4,44 @@ import { LIMITS } from '../../core/limits.js';
 import { STATE_KEYS, STATE_KIND } from '../../core/serial/state-format.js';
 import type { Random } from '../../env/random.js';
 import { SHARD_FOLDER } from '../../store/api/format.js';
+import { needsOf, type CallKeys } from '../data-centres/ended-operation.js';
 import type { ModeClient, ModeParts, ModeWorkload } from '../run/mode-workload.js';
 import { chanceOf } from '../run/world.js';
 import { NAMESPACE } from '../serial/serial-calls.js';
 import { keepsIds, SerialWorkload, untilBeatMs } from '../serial/serial-workload.js';
 import { pick } from '../workload/key-space.js';
-import { auditProblems, bookProblems, MERCHANT, type Transfer } from './check-books.js';
+import {
+  ACCOUNTS,
+  auditProblems,
+  bookProblems,
+  CUSTOMERS,
+  MERCHANT,
+  readingProblems,
+  type Reading,
+  type Transfer,
+} from './check-books.js';
+import { BY_CONDITION, BY_FUNCTION, type Paid, type Payment } from './payments.js';
 import { Restores } from './restores.js';
 import { snapshotOf, SpreadGroups } from './spread-groups.js';
 
-const CUSTOMERS = Array.from({ length: 12 }, (_, i) => `customer-${i}`);
-const ACCOUNTS = [MERCHANT, ...CUSTOMERS];
 const SERIAL = { namespace: NAMESPACE };
 const SETTLE_MS = 6 * LIMITS.clientTotalMs;
 const POLL_MS = 500;
 const FINAL_ATTEMPTS = 5;
 const FINAL_PAUSE_MS = 3_000;
 
+/** One call that makes a transfer. */
+interface Order {
+  readonly transfer: Transfer;
+  readonly payment: Payment;
+}
+
 /** Transactions across partitions: the serial workload on spread groups, and transfers with audits and restores. */
 export class BankWorkload implements ModeWorkload {
   readonly #parts: ModeParts;
   readonly #groups: SerialWorkload;
   readonly #transfers: Transfer[] = [];
+  readonly #readings: Reading[] = [];
   readonly #restores: Restores;
   readonly #counts = { total: 0, acknowledged: 0, failed: 0, unknown: 0 };
   #clients: readonly ModeClient[] = [];
@@ -68,7 +84,7 @@ export class BankWorkload implements ModeWorkload {
       );
     await this.#groups.audit(auditor);
     await this.#closeBooks(auditor.client);
-    await this.#restores.check(ACCOUNTS);
+    await this.#restores.check();
   }
 
   check(): ReturnType<ModeWorkload['check']> {
@@ -108,6 +124,8 @@ export class BankWorkload implements ModeWorkload {
     const final = new Map(result.sums?.map((sum, at) => [keys[at]!, Number(sum)]));
     for (const problem of bookProblems(this.#transfers, final))
       findings.add('books-differ', problem);
+    for (const problem of readingProblems(this.#readings, this.#transfers, final))
+      findings.add('books-differ', problem);
   }
 
   #next(client: ModeClient, random: Random): void {
@@ -115,108 +133,138 @@ export class BankWorkload implements ModeWorkload {
     client.process.after(untilBeatMs(cluster.scheduler.nowMs(), random), () => {
       if (this.#stopped) return;
       this.#pending += 1;
-      const call =
-        random.nextFloat() < 0.1
-          ? this.#auditAccounts(client, random)
-          : this.#transfer(client, random);
       // Any error but a KvError is a bug, and stops the simulation.
-      void call.then((error) => {
+      void this.#act(client, random).then(() => {
         this.#pending -= 1;
-        this.#counts.total += 1;
-        this.#counts[
-          error === undefined ? 'acknowledged' : error.outcome === 'unknown' ? 'unknown' : 'failed'
-        ] += 1;
-        cluster.scheduler.trace.text(`${client.name} ${error?.code ?? 'ok'}`);
         this.#next(client, random);
       });
     });
   }
 
-  async #auditAccounts({ client }: ModeClient, random: Random): Promise<KvError | undefined> {
-    const { world, findings } = this.#parts;
-    const reading =
-      random.nextFloat() < 0.5 ? readAccounts(client) : snapshotOf(world.cluster, ACCOUNTS, random);
-    const values = await reading.catch(expected);
-    if (values instanceof KvError) return values;
-    const balances = new Map(values.map((value, at) => [ACCOUNTS[at]!, Number(value)]));
-    for (const problem of auditProblems(balances))
-      findings.add('books-differ', `in an audit, ${problem}`);
-    return undefined;
+  async #act(caller: ModeClient, random: Random): Promise<void> {
+    const share = random.nextFloat();
+    if (share < 0.05) await this.#auditByFunction(caller);
+    else if (share < 0.1) await this.#auditBySnapshot(random);
+    else if (share < 0.25) await this.#readBalance(caller, pick(ACCOUNTS, random));
+    else await this.#transfer(caller, random);
   }
 
-  async #transfer({ name, client }: ModeClient, random: Random): Promise<KvError | undefined> {
+  /** Makes a call of the library, and has it judged by the keys that it uses. */
+  async #call<T>(
+    { name }: ModeClient,
+    { kind, ...keys }: CallKeys & { readonly kind: string },
+    run: () => Promise<T>,
+  ): Promise<T | KvError> {
+    const startMs = this.#nowMs();
+    const end = await run().catch(expected);
+    const error = end instanceof KvError ? end : undefined;
+    const key = keys.writes?.at(-1) ?? keys.reads?.[0] ?? '';
+    const about = {
+      client: name,
+      kind,
+      key,
+      level: 'serial',
+      startMs,
+      ...SERIAL,
+      ...needsOf(keys),
+    };
+    this.#parts.levels.ended({ result: error ?? [], isRefused: end === 'refused', ...about });
+    this.#count(name, error);
+    return end;
+  }
+
+  #count(caller: string, error: KvError | undefined): void {
+    this.#counts.total += 1;
+    if (error === undefined) this.#counts.acknowledged += 1;
+    else this.#counts[error.outcome === 'unknown' ? 'unknown' : 'failed'] += 1;
+    this.#parts.world.cluster.scheduler.trace.text(`${caller} ${error?.code ?? 'ok'}`);
+  }
+
+  #nowMs(): number {
+    return this.#parts.world.cluster.scheduler.nowMs();
+  }
+
+  async #readBalance(caller: ModeClient, account: string): Promise<void> {
+    const read = async () => [(await caller.client.get(account, SERIAL)).text() ?? ''];
+    const call = { kind: 'get of a balance', reads: [account] };
+    await this.#noteReading([account], this.#call(caller, call, read));
+  }
+
+  async #auditByFunction(caller: ModeClient): Promise<void> {
+    const read = () =>
+      caller.client.transaction(
+        (t) => Promise.all(ACCOUNTS.map(async (account) => (await t.get(account)).text() ?? '')),
+        SERIAL,
+      );
+    const call = { kind: 'audit by transaction()', reads: ACCOUNTS };
+    await this.#noteReading(ACCOUNTS, this.#call(caller, call, read));
+  }
+
+  /** It goes to one node and has no retries, so only `never-succeeds` judges its failures. */
+  async #auditBySnapshot(random: Random): Promise<void> {
     const { world, levels } = this.#parts;
-    const transfer = this.#chooseTransfer(random);
-    const id = transfer.hasId === true ? transfer.marker : undefined;
-    const callers = id === undefined ? [client] : [client, pick(this.#clients, random).client];
-    const pay = random.nextFloat() < 0.3 ? payByFunction : payByCondition;
-    const startMs = world.cluster.scheduler.nowMs();
-    const ends = await Promise.all(callers.map((one) => pay(one, transfer, id).catch(expected)));
-    const outcomes = ends.map((end) => (end instanceof KvError ? end.outcome : end));
-    if (outcomes.includes('applied')) transfer.outcome = 'applied';
-    else if (!outcomes.includes('unknown')) transfer.outcome = 'not_applied';
-    const error = ends[0] instanceof KvError ? ends[0] : undefined;
-    const about = { kind: 'transfer', key: transfer.marker, needs: ACCOUNTS, level: 'serial' };
-    levels.ended({ client: name, startMs, result: error ?? [], ...about, ...SERIAL });
-    return error;
+    const reading = snapshotOf(world.cluster, ACCOUNTS, random).catch(expected);
+    await this.#noteReading(ACCOUNTS, reading);
+    const end = await reading;
+    levels.successes.count('audit by snapshot', end instanceof KvError ? 'failed' : 'succeeded');
+    this.#count('snapshot', end instanceof KvError ? end : undefined);
   }
 
-  #chooseTransfer(random: Random): Transfer {
+  /** Call it when the reading begins. */
+  async #noteReading(
+    accounts: readonly string[],
+    reading: Promise<readonly string[] | KvError>,
+  ): Promise<void> {
+    const startMs = this.#nowMs();
+    const values = await reading;
+    if (values instanceof KvError) return;
+    const balances = new Map(values.map((value, at) => [accounts[at]!, Number(value)]));
+    this.#readings.push({ balances, startMs, endMs: this.#nowMs() });
+    for (const problem of accounts === ACCOUNTS ? auditProblems(balances) : [])
+      this.#parts.findings.add('books-differ', `in an audit, ${problem}`);
+  }
+
+  async #transfer(caller: ModeClient, random: Random): Promise<void> {
+    const hasId = random.nextFloat() < 0.2 && keepsIds(this.#parts);
+    const transfer = this.#chooseTransfer(random, hasId ? this.#newId() : undefined);
+    const payment = random.nextFloat() < 0.3 ? BY_FUNCTION : BY_CONDITION;
+    const callers = hasId ? [caller, pick(this.#clients, random)] : [caller];
+    const ends = await Promise.all(callers.map((one) => this.#pay(one, { transfer, payment })));
+    transfer.outcome = outcomeOf(ends);
+  }
+
+  async #pay(caller: ModeClient, { transfer, payment }: Order): Promise<Paid | KvError> {
+    const call = { kind: payment.kind, ...payment.keysOf(transfer) };
+    const end = await this.#call(caller, call, () => payment.pay(caller.client, transfer));
+    if (end === 'applied') transfer.appliedMs ??= this.#nowMs();
+    return end;
+  }
+
+  #newId(): string {
+    return `id-${this.#transfers.length}`;
+  }
+
+  #chooseTransfer(random: Random, id: string | undefined): Transfer {
     const customer = pick(CUSTOMERS, random);
     const others = CUSTOMERS.filter((one) => one !== customer);
     const other = random.nextFloat() < 0.5 ? MERCHANT : pick(others, random);
     const [from, to] = random.nextFloat() < 0.5 ? [customer, other] : [other, customer];
-    const marker = `{${customer}}:${this.#transfers.length}`;
     const amount = 1 + (random.nextU32() % (from === MERCHANT ? 1_000 : 300));
-    const hasId = random.nextFloat() < 0.2 && keepsIds(this.#parts);
-    const transfer: Transfer = { marker, from, to, amount, hasId, outcome: 'unknown' };
+    return this.#open(customer, { from, to, amount, id });
+  }
+
+  /** Enters a transfer in the books, with a marker in the partition of `tag`. */
+  #open(tag: string, terms: Pick<Transfer, 'from' | 'to' | 'amount' | 'id'>): Transfer {
+    const marker = `{${tag}}:${this.#transfers.length}`;
+    const transfer: Transfer = { marker, startMs: this.#nowMs(), outcome: 'unknown', ...terms };
     this.#transfers.push(transfer);
     return transfer;
   }
 }
 
-function readAccounts(client: KvClient): Promise<readonly string[]> {
-  return client.transaction(
-    (t) => Promise.all(ACCOUNTS.map(async (account) => (await t.get(account)).text() ?? '')),
-    SERIAL,
-  );
-}
-
-async function payByFunction(
-  client: KvClient,
-  { marker, from, to, amount }: Transfer,
-  id: string | undefined,
-): Promise<Transfer['outcome']> {
-  const outcome = await client.transaction(
-    async (t): Promise<Transfer['outcome']> => {
-      const balance = Number((await t.get(from)).text() ?? 0);
-      if (balance < amount && from !== MERCHANT) return 'not_applied';
-      t.put(from, String(balance - amount));
-      t.add(to, amount);
-      t.add(marker, 1);
-      return 'applied';
-    },
-    { id, ...SERIAL },
-  );
-  // A repeat of the id has no result.
-  return outcome ?? 'applied';
-}
-
-async function payByCondition(
-  client: KvClient,
-  { marker, from, to, amount }: Transfer,
-  id: string | undefined,
-): Promise<Transfer['outcome']> {
-  const covered = { kind: 'number', key: from, comparison: '>=', operand: amount } as const;
-  const writes = [
-    { kind: 'add', key: from, amount: -amount },
-    { kind: 'add', key: to, amount },
-    { kind: 'add', key: marker, amount: 1 },
-  ] as const;
-  const conditions = from === MERCHANT ? [] : [covered];
-  const result = await client.transact({ conditions, writes }, { id, ...SERIAL }).catch(expected);
-  if (!(result instanceof KvError)) return 'applied';
-  if (result.code === 'KV_CONDITION_FAILED' && result.outcome === 'not_applied')
-    return result.outcome;
-  throw result;
+/** What the calls of one transfer say of it together. */
+function outcomeOf(ends: readonly (Paid | KvError)[]): Transfer['outcome'] {
+  if (ends.includes('applied') || ends.includes('repeated')) return 'applied';
+  const isOpen = ends.some((end) => end instanceof KvError && end.outcome === 'unknown');
+  return isOpen ? 'unknown' : 'not_applied';
 }

@@ -1,5 +1,5 @@
 import type { BackupSpec } from '../../core/backup/backup-spec.js';
-import type { BackupSegment, Manifest } from '../../core/backup/manifest.js';
+import type { BackupSegment, BackupSummary, Manifest } from '../../core/backup/manifest.js';
 import { KvError } from '../../core/errors.js';
 import type { BackupFiles, BackupPlace, Pruned } from '../../env/backup-files.js';
 import type { BackupLog, BackupLogs } from '../../restore/backup-log.js';
@@ -7,6 +7,10 @@ import { assert } from '../../stdx/assert.js';
 import { hex32 } from '../../stdx/bytes.js';
 import { LOG_FOLDER, segmentName } from '../../store/api/format.js';
 import type { SimCluster } from '../sim-cluster.js';
+
+export interface FinishedBackup extends BackupLogs {
+  readonly summary: BackupSummary;
+}
 
 /** A backup directory in memory, which all machines share and no fault reaches. */
 export class MemoryBackups implements BackupFiles {
@@ -22,11 +26,12 @@ export class MemoryBackups implements BackupFiles {
   }
 
   /** Returns a backup, if all its nodes have committed their parts. */
-  read(id: string): BackupLogs | undefined {
+  read(id: string): FinishedBackup | undefined {
     const manifests = [...this.#finished.values()].filter(({ summary }) => summary.id === id);
     const [latest] = manifests.sort((a, b) => a.summary.parts.length - b.summary.parts.length);
     if (latest === undefined) return undefined;
-    const { parts, upToMs, cutMs, metadata } = latest.summary;
+    const { summary } = latest;
+    const { parts, upToMs, cutMs, metadata } = summary;
     const logs = parts.flatMap(({ nodeId, name, bytes }): BackupLog[] => {
       const segments = this.#finished.get(`${id} ${nodeId}`)?.segments;
       if (segments === undefined) return [];
@@ -39,7 +44,9 @@ export class MemoryBackups implements BackupFiles {
       const count = segments.length;
       return [{ nodeId, name, count, bytes, pathOf: (one) => pathOf(name, one), ...files }];
     });
-    return logs.length === parts.length ? { id, upToMs, cutMs, metadata, logs } : undefined;
+    return logs.length === parts.length
+      ? { id, upToMs, cutMs, metadata, logs, summary }
+      : undefined;
   }
 
   newId(): string {

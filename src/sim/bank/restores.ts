@@ -6,11 +6,14 @@ import { namespaceNamed } from '../../core/metadata/namespaces.js';
 import type { Random } from '../../env/random.js';
 import { refusalCodeOf } from '../../node/serial/receipts.js';
 import type { BackupLogs } from '../../restore/backup-log.js';
+import { logsAt } from '../../restore/backup-moment.js';
 import { BackupOwners } from '../../restore/backup-owners.js';
+import { obstacleOf } from '../../restore/by-node/restored-cluster.js';
 import { mergeLogs } from '../../restore/merge-logs.js';
 import { TaskRunner } from '../../restore/task-runner.js';
 import { assert } from '../../stdx/assert.js';
 import { utf8Decode } from '../../stdx/bytes.js';
+import { LOG_LIMITS } from '../../store/api/format.js';
 import { destroysRecords } from '../faults/fault-parts.js';
 import { MemoryWorkFolder } from '../memory-work-folder.js';
 import type { ModeParts } from '../run/mode-workload.js';
@@ -20,6 +23,7 @@ import { untilBeatMs } from '../serial/serial-workload.js';
 import { pick } from '../workload/key-space.js';
 import { restoreProblems, type Restored, type Transfer } from './check-books.js';
 import { MemoryBackups } from './memory-backups.js';
+import { restoreByNode } from './restore-by-node.js';
 
 const ORDER = {
   dir: '/backups',
@@ -40,6 +44,8 @@ export class Restores {
   readonly #files: MemoryBackups;
   /** The transfers that had been acknowledged when each backup began, by its id. */
   readonly #begun = new Map<string, ReadonlySet<Transfer>>();
+  /** The further kind of restore that this seed checks. */
+  readonly #extra: 'none' | 'at' | 'by node';
   #isStopped = false;
 
   /** Create it before the nodes start. */
@@ -48,6 +54,9 @@ export class Restores {
     this.#parts = parts;
     this.#transfers = transfers;
     this.#random = chanceOf(parts.options.seed, 'backups');
+    this.#extra = pick(['none', 'at', 'by node'], chanceOf(parts.options.seed, 'restores'));
+    // The collector drops small segments within seconds, and with them the history.
+    if (this.#extra === 'at') cluster.logLimits = LOG_LIMITS;
     this.#files = new MemoryBackups(cluster);
     cluster.startOptions = { ...cluster.startOptions, backupFiles: this.#files };
   }
@@ -79,25 +88,55 @@ export class Restores {
     this.#isStopped = true;
   }
 
-  /** Restores each finished backup. Every second one loses a part first, if it can spare one. */
-  async check(accounts: readonly string[]): Promise<void> {
-    const { findings, schedule } = this.#parts;
-    for (const [id, acknowledged] of this.#begun) {
-      const whole = this.#files.read(id);
-      if (whole === undefined) continue;
+  /** Restores each finished backup by key. Every second one loses a part first, if it can spare one. */
+  async check(): Promise<void> {
+    const series = [...this.#begun.keys()].flatMap((id) => this.#files.read(id) ?? []);
+    for (const whole of series) {
       const backup = this.#random.nextFloat() < 0.5 ? whole : this.#withoutOne(whole);
-      const what = `a restore of backup ${id} from ${backup.logs.map(({ name }) => name).join()}`;
-      const restored = await restore(backup).catch(expected);
-      if (!(restored instanceof KvError))
-        for (const problem of restoreProblems(this.#transfers, {
-          acknowledged,
-          accounts,
-          ...restored,
-        }))
-          findings.add('books-differ', `in ${what}, ${problem}`);
-      else if (schedule.some(destroysRecords)) findings.excuse('corrupt-record');
-      else findings.add('books-differ', `${what} fails: ${restored.message}`);
+      const what = `a restore of backup ${backup.id} from ${backup.logs.map(({ name }) => name).join()}`;
+      this.#judge(what, await restore({ backup }).catch(expected), this.#transfersIn(backup));
+      if (this.#extra === 'at') await this.#checkEarlier(series, whole);
     }
+    const last = series.findLast(({ summary }) => obstacleOf(summary) === undefined);
+    if (this.#extra !== 'by node' || last === undefined) return;
+    const restored = await restoreByNode(this.#parts.world.cluster, last).catch(expected);
+    this.#judge(`a restore by node of backup ${last.id}`, restored, this.#transfersIn(last));
+  }
+
+  /** Restores the moment of an earlier transfer, when others were in flight too. */
+  async #checkEarlier(series: readonly BackupLogs[], backup: BackupLogs): Promise<void> {
+    const times = [...(this.#begun.get(backup.id) ?? [])].flatMap(
+      ({ versionMs }) => versionMs ?? [],
+    );
+    if (times.length === 0) return;
+    const namespaces = [namespaceNamed(backup.metadata.namespaces, NAMESPACE)];
+    const search = { series, backup, namespaces, dir: ORDER.dir, timeText: String, ...newWork() };
+    const wantedMs = pick(times, this.#random);
+    const moment = await logsAt({ atMs: wantedMs, ...search }).catch(expected);
+    const restored = moment instanceof KvError ? moment : await restore(moment).catch(expected);
+    // The logs may lack the history of a moment.
+    const isRefused = restored instanceof KvError && restored.code === 'KV_USAGE';
+    this.#parts.levels.successes.count('restore with --at', isRefused ? 'refused' : 'succeeded');
+    if (isRefused) return;
+    const movedMs = moment instanceof KvError ? undefined : moment.atMs;
+    const atMs = Math.min(movedMs ?? wantedMs, backup.cutMs ?? Infinity);
+    const transfers = this.#transfers.map((one) => asOf(one, atMs));
+    this.#judge(`a restore of backup ${backup.id} at ${atMs}`, restored, transfers);
+  }
+
+  /** A backup holds the transfers that were acknowledged before it, and the others up to its cut. */
+  #transfersIn({ id, cutMs = Infinity }: BackupLogs): readonly Transfer[] {
+    const acknowledged = this.#begun.get(id) ?? new Set();
+    return this.#transfers.map((one) => (acknowledged.has(one) ? one : asOf(one, cutMs)));
+  }
+
+  #judge(what: string, restored: Restored | KvError, transfers: readonly Transfer[]): void {
+    const { findings, schedule } = this.#parts;
+    if (!(restored instanceof KvError))
+      for (const problem of restoreProblems(transfers, restored))
+        findings.add('books-differ', `in ${what}, ${problem}`);
+    else if (schedule.some(destroysRecords)) findings.excuse('corrupt-record');
+    else findings.add('books-differ', `${what} fails: ${restored.message}`);
   }
 
   #withoutOne(backup: BackupLogs): BackupLogs {
@@ -108,13 +147,24 @@ export class Restores {
   }
 }
 
-/** Merges the logs as `kv restore` does. @throws KvError KV_BACKUP_DAMAGED */
-async function restore(backup: BackupLogs): Promise<Restored> {
+/** Gives a transfer the outcome that it had at a version time. */
+function asOf(transfer: Transfer, atMs: number): Transfer {
+  const { outcome, versionMs } = transfer;
+  if (outcome !== 'applied') return transfer;
+  if (versionMs === undefined) return { ...transfer, outcome: 'unknown' };
+  return versionMs <= atMs ? transfer : { ...transfer, outcome: 'not_applied' };
+}
+
+function newWork() {
   const folder = new MemoryWorkFolder(new Map());
   const runner = new TaskRunner(folder, ALONE, () => Promise.resolve());
-  const namespaces = [namespaceNamed(backup.metadata.namespaces, NAMESPACE)];
-  const options = { backup, namespaces, pieces: 1, nowMs: 0, onProgress: () => undefined };
-  const snapshot = await mergeLogs({ folder, runner, ...options });
+  return { folder, runner, onProgress: () => undefined };
+}
+
+/** Merges the logs as `kv restore` does. @throws KvError KV_BACKUP_DAMAGED, KV_USAGE */
+async function restore(moment: Awaited<ReturnType<typeof logsAt>>): Promise<Restored> {
+  const namespaces = [namespaceNamed(moment.backup.metadata.namespaces, NAMESPACE)];
+  const snapshot = await mergeLogs({ namespaces, pieces: 1, nowMs: 0, ...moment, ...newWork() });
   const { read, ids, whole } = snapshot.namespaces[0]!;
   if (whole.unreadable > 0) throw new KvError('KV_BACKUP_DAMAGED', 'too few copies are intact');
   const counters = new Map<string, number>();

@@ -53,7 +53,7 @@ export class SpreadGroups implements Groups {
     return { kind: 'scanned', version: '', note, a, b };
   }
 
-  /** Adds snapshots, short locks, and transactions that test one cell and write another. */
+  /** Adds snapshots, short locks, deletions of counters, and tests of one cell that guard another. */
   chooseIntent(name: string, history: readonly SerialCall[], random: Random): SerialIntent {
     if (random.nextFloat() < 0.6) return chooseIntent(name, history, random);
     const tested = pick(COUNTERS, random);
@@ -68,6 +68,8 @@ export class SpreadGroups implements Groups {
         { isScan: true },
         skewed,
         skewed,
+        { tests: [{ cell: tested, is: '' }], changes },
+        { changes: [{ cell: tested, set: '' }, ...changes] },
         { tests: [{ cell: 'note', ...lock }], changes },
         { changes: [{ cell: 'note', set: name, ttlMs }, ...changes] },
       ],
@@ -81,6 +83,7 @@ function lastSeen(history: readonly SerialCall[], cell: Cell): string {
   const values = history.map(({ outcome, changes = [] }) => {
     if (outcome.kind === 'saw') return outcome.cell === cell ? outcome.value : undefined;
     if (outcome.kind === 'scanned') return outcome[cell];
+    if (changes.some((one) => one.cell === cell && 'set' in one)) return '';
     const at = changes.filter((one) => 'add' in one).findIndex((one) => one.cell === cell);
     return outcome.kind === 'applied' ? outcome.sums[at]?.toString() : undefined;
   });

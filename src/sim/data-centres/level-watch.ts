@@ -9,8 +9,9 @@ import { SHARD_FOLDER } from '../../store/api/format.js';
 import { dcOf } from '../faults/machine-list.js';
 import type { MemoryDisk } from '../memory-disk.js';
 import { newestViewOf } from '../newest-view.js';
-import { AvailabilityWatch, type Available } from '../run/availability-watch.js';
+import { AvailabilityWatch, isClustersFault, type Available } from '../run/availability-watch.js';
 import type { Findings } from '../run/findings.js';
+import { SuccessWatch, type CallEnd } from '../run/success-watch.js';
 import { watermarkOnDisk } from '../run/watermark-on-disk.js';
 import type { World } from '../run/world.js';
 import type { RuleName } from '../workload/history.js';
@@ -26,13 +27,15 @@ export interface LevelWatchParts {
 }
 
 /**
- * Checks each operation against its level. Only `level-unavailable` applies to one data centre.
+ * Checks each operation against its level. The first and the last rule need several data centres.
  * - `level-not-met`: the replicas that the level requires hold what it wrote or read.
  * - `level-unavailable`: it succeeds if those replicas are reachable for most of its time.
+ * - `never-succeeds`: some operation of its kind succeeds.
  * - `left-data-centre`: at a `local-` level, it goes only to nodes in the client's data centre.
  */
 export class LevelWatch {
   readonly availability: AvailabilityWatch;
+  readonly successes = new SuccessWatch();
   readonly #parts: LevelWatchParts;
   #placementEpoch = 0;
   /** When a plan was last seen to run. */
@@ -45,6 +48,7 @@ export class LevelWatch {
 
   /** Call it once, after the run. */
   checkAvailability(): Available {
+    this.successes.check(this.#parts.findings);
     return this.availability.check({
       report: (one, text) => this.#report('level-unavailable', one, text),
       excuse: (excuse) => this.#parts.findings.excuse(excuse),
@@ -60,7 +64,8 @@ export class LevelWatch {
 
   ended(operation: EndedOperation): void {
     const { cluster } = this.#parts.world;
-    this.availability.ended(operation);
+    this.availability.ended({ endMs: cluster.scheduler.nowMs(), ...operation });
+    this.successes.count(operation.kind, endOf(operation));
     if (this.#parts.dcs === 1) return;
     const view = newestViewOf(cluster);
     const placed = view && place(view, operation);
@@ -102,6 +107,11 @@ export class LevelWatch {
     const message = `a ${kind} of ${key} at ${level} by ${client} in ${dcOf(client, dcs)} ${text}`;
     findings.add(rule, message, { key, operations: id === undefined ? [] : [id] });
   }
+}
+
+function endOf({ result, isRefused = false }: EndedOperation): CallEnd {
+  if (result instanceof KvError) return isClustersFault(result) ? 'failed' : 'refused';
+  return isRefused ? 'refused' : 'succeeded';
 }
 
 /** Whether a disk has a version or what replaced it. A corrupt record may have been either. */

@@ -1,8 +1,8 @@
-import { isAvailable } from '../../core/features.js';
 import type { Random } from '../../env/random.js';
 import { assert } from '../../stdx/assert.js';
 import { awaitRepair } from '../run/convergence.js';
 import type { ModeClient, ModeParts, ModeWorkload } from '../run/mode-workload.js';
+import type { CallEnd } from '../run/success-watch.js';
 import { chanceOf } from '../run/world.js';
 import { pick } from '../workload/key-space.js';
 import {
@@ -148,8 +148,8 @@ export class RedisWorkload implements ModeWorkload {
       if (this.#stopped) return;
       const group =
         random.nextFloat() < 0.1
-          ? this.#groupOf('cold', random.nextU32() % COLD)
-          : this.#groupOf('hot', Math.floor(scheduler.nowMs() / HOT_MS));
+          ? groupOf('cold', random.nextU32() % COLD)
+          : groupOf('hot', Math.floor(scheduler.nowMs() / HOT_MS));
       this.#busy += 1;
       void this.#act(worker, group).then(() => {
         this.#busy -= 1;
@@ -157,13 +157,6 @@ export class RedisWorkload implements ModeWorkload {
         this.#next(worker);
       });
     });
-  }
-
-  /** Every other group has no hash tag, so that each of its keys is in another partition. */
-  #groupOf(kind: string, number: number): string {
-    const isSpread =
-      number % 2 === 1 && isAvailable(this.#parts.world.cluster.settings, 'transactions');
-    return isSpread ? `${kind}-${number}` : `{${kind}-${number}}`;
   }
 
   async #act(worker: Worker, group: string): Promise<void> {
@@ -198,7 +191,7 @@ export class RedisWorkload implements ModeWorkload {
     group: string,
     intents: readonly RedisIntent[],
   ): Promise<RedisOutcome[]> {
-    const { world, options } = this.#parts;
+    const { world, options, levels } = this.#parts;
     const { scheduler } = world.cluster;
     const connection = this.#connectionOf(worker);
     if (connection === undefined) return [];
@@ -219,6 +212,7 @@ export class RedisWorkload implements ModeWorkload {
       const reply = await replies.splice(0, commands[at]!.length).pop();
       call.outcome = isOverdue ? OVERDUE : outcomeOf(intent, reply);
       call.endMs = scheduler.nowMs();
+      levels.successes.count(kindOf(group, intent), endOf(call.outcome));
       const text = describeCall(call);
       scheduler.trace.text(text);
       if (group === options.follow) world.timeline.add(worker.name, text);
@@ -243,6 +237,11 @@ export class RedisWorkload implements ModeWorkload {
   }
 }
 
+/** Every other group has no hash tag, so that each of its keys is in another partition. */
+function groupOf(kind: string, number: number): string {
+  return number % 2 === 1 ? `${kind}-${number}` : `{${kind}-${number}}`;
+}
+
 function keyOf(group: string, cell: string): string {
   return `${group}:${cell}`;
 }
@@ -253,6 +252,17 @@ function wireCommandsOf(group: string, { commands, isTransaction }: RedisIntent)
     words.map((word) => (isCell(word) ? keyOf(group, word) : word)),
   );
   return isTransaction === true ? [['MULTI'], ...own, ['EXEC']] : own;
+}
+
+function kindOf(group: string, { commands, isTransaction }: RedisIntent): string {
+  const names = commands.map(([name]) => name).join(' and ');
+  const kind = isTransaction === true ? `MULTI with ${names}` : names;
+  return group.startsWith('{') ? kind : `${kind} without a tag`;
+}
+
+function endOf({ kind, text }: RedisOutcome): CallEnd {
+  if (kind === 'replied') return 'succeeded';
+  return text === 'changed' ? 'refused' : 'failed';
 }
 
 /** Any other error counts as a reply, which no order explains. */

@@ -10,6 +10,7 @@ export type Excuse =
   | 'corrupt-record'
   | 'long-cut'
   | 'long-outage'
+  | 'lost-decider'
   | 'far-contention'
   | 'plan-overlap'
   | 'purged-record'

@@ -2,6 +2,7 @@ import type { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Random } from '../../env/random.js';
 import { SERIAL_LIMITS } from '../../node/serial/serial-limits.js';
+import { needsOf } from '../data-centres/ended-operation.js';
 import { dcOf } from '../faults/machine-list.js';
 import { awaitRepair } from '../run/convergence.js';
 import type { ModeClient, ModeParts, ModeWorkload } from '../run/mode-workload.js';
@@ -13,6 +14,7 @@ import {
   checkPartition,
   describeCall,
   noteOf,
+  type Cell,
   type SerialCall,
   type SerialIntent,
   type SerialOutcome,
@@ -39,6 +41,8 @@ const JITTER_MS = 10;
 const COMPETING_CLIENTS = 2;
 /** From this size on, a cluster with a fixed ring and no `dcs` option has two data centres and a home. */
 const TWO_DC_NODES = 6;
+/** With the `dcs` option, this share of the seeds has a home. */
+const HOME_SHARE = 0.5;
 const TTL_MAX_MS = 5_000;
 const SETTLE_MS = 6 * LIMITS.clientTotalMs;
 const READS = 5;
@@ -64,10 +68,13 @@ export class SerialWorkload implements ModeWorkload {
   #stopped = false;
 
   constructor(parts: ModeParts, layout: Groups = { chooseIntent, ...ONE_TAG }) {
-    const { nodes, dcs, ringChanges } = parts.options;
+    const { seed, nodes, dcs, ringChanges = false } = parts.options;
     this.#parts = parts;
     this.#layout = layout;
-    this.#hasHome = (dcs === undefined ? nodes >= TWO_DC_NODES : dcs > 1) && ringChanges !== true;
+    this.#hasHome =
+      dcs === undefined
+        ? nodes >= TWO_DC_NODES && !ringChanges
+        : dcs > 1 && chanceOf(seed, 'home').nextFloat() < HOME_SHARE;
     if (this.#hasHome && dcs === undefined)
       parts.world.cluster.locationOf = (host) => ({
         host,
@@ -197,7 +204,7 @@ export class SerialWorkload implements ModeWorkload {
 
   /** `duplicate` sends the same request at the same time, as a second worker with the same job would. */
   async #run(
-    { name, client }: ModeClient,
+    caller: ModeClient,
     intent: TargetedIntent,
     duplicate?: ModeClient,
   ): Promise<SerialOutcome> {
@@ -206,6 +213,7 @@ export class SerialWorkload implements ModeWorkload {
       clocks,
       timeline,
     } = this.#parts.world;
+    const { name } = caller;
     const { partition, id } = intent;
     const call: SerialCall & { lowestWallMs: number } = {
       lowestWallMs: clocks.lowestMs(),
@@ -217,26 +225,14 @@ export class SerialWorkload implements ModeWorkload {
     };
     this.#histories.set(partition, [...(this.#histories.get(partition) ?? []), call]);
     if (intent.changes?.some((change) => 'ttlMs' in change) === true) clocks.follow(call);
-    const errors: KvError[] = [];
-    const onError = (error: KvError): void => void errors.push(error);
     const [own, other] = await Promise.all([
-      this.#ids.perform(client, { onError, onExpiry: this.#expiryCheck(partition), ...intent }),
-      duplicate && this.#ids.perform(duplicate.client, intent),
+      this.#perform(caller, { onExpiry: this.#expiryCheck(partition), ...intent }),
+      duplicate && this.#perform(duplicate, intent),
     ]);
-    const about = { client: name, namespace: NAMESPACE, key: partition, level: 'serial' };
-    // The simulator rejects some of the requests that a scan needs.
-    if (intent.isScan !== true)
-      this.#parts.levels.ended({
-        kind: 'call',
-        startMs: call.startMs,
-        result: errors[0] ?? [],
-        needs: this.#keysOf(partition),
-        ...about,
-      });
     call.outcome =
       other === undefined || 'version' in own || other.kind === 'not_applied' ? own : other;
     if (id !== undefined && call.outcome.kind === 'unknown') {
-      const again = await this.#ids.perform(client, intent);
+      const again = await this.#perform(caller, intent);
       if ('version' in again) call.outcome = again;
     }
     call.endMs = scheduler.nowMs();
@@ -247,6 +243,29 @@ export class SerialWorkload implements ModeWorkload {
     scheduler.trace.text(text);
     if (partition === this.#parts.options.follow) timeline.add(name, text);
     return call.outcome;
+  }
+
+  /** Makes one call, and has it judged by the keys that it uses. */
+  async #perform({ name, client }: ModeClient, intent: TargetedIntent): Promise<SerialOutcome> {
+    const { world, levels } = this.#parts;
+    const { partition, id, get, tests = [], changes = [] } = intent;
+    const startMs = world.cluster.scheduler.nowMs();
+    const errors: KvError[] = [];
+    const onError = (error: KvError): void => void errors.push(error);
+    const outcome = await this.#ids.perform(client, { onError, ...intent });
+    // The simulator rejects some of the requests that a scan needs.
+    if (intent.isScan === true) {
+      levels.successes.count('scan', errors.length === 0 ? 'succeeded' : 'failed');
+      return outcome;
+    }
+    const keyOf = ({ cell }: { readonly cell: Cell }): string =>
+      this.#layout.keyOf(partition, cell);
+    const reads = get === undefined ? tests.map(keyOf) : [keyOf({ cell: get })];
+    const keys = needsOf({ reads, writes: changes.map(keyOf), id });
+    const about = { client: name, namespace: NAMESPACE, key: partition, level: 'serial', startMs };
+    const kind = keys.locks === undefined ? kindOf(intent) : `${kindOf(intent)} across partitions`;
+    levels.ended({ kind, result: errors[0] ?? [], ...keys, ...about });
+    return outcome;
   }
 
   /** Checks the expiry time that a read reports against the nodes' clocks. */
@@ -269,6 +288,14 @@ export class SerialWorkload implements ModeWorkload {
         });
     };
   }
+}
+
+function kindOf({ get, tests, changes: [first] = [] }: SerialIntent): string {
+  if (get !== undefined) return 'get';
+  if (first === undefined) return 'test';
+  if (tests !== undefined) return 'conditional write';
+  if ('add' in first) return 'add';
+  return first.set === '' ? 'delete' : 'put';
 }
 
 /** The delay before a client's next operation. */

@@ -115,6 +115,7 @@ export type RuleName =
   | 'books-differ'
   | 'level-not-met'
   | 'level-unavailable'
+  | 'never-succeeds'
   | 'left-data-centre'
   | 'not-converged'
   /** A node still holds unowned data long after a ring change. */

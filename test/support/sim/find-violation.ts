@@ -1,6 +1,8 @@
 import { expect } from 'vitest';
 import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
 import type { ScheduledFault } from '../../../src/sim/faults/fault.js';
+import { parseScenario } from '../../../src/sim/faults/scenario-file.js';
+import type { SimReport } from '../../../src/sim/run/report.js';
 import type { SimOptions } from '../../../src/sim/run/sim-options.js';
 import type { RuleName } from '../../../src/sim/workload/history.js';
 import { brokenRules, runSeed } from './run-seed.js';
@@ -17,7 +19,7 @@ export interface Hunt extends Partial<Omit<SimOptions, 'seed'>> {
 }
 
 /** The run that detected a planted bug. */
-interface Found {
+interface Found extends Pick<SimReport, 'violations' | 'excused'> {
   readonly seed: number;
   /** All rules that the run violated. */
   readonly rules: readonly RuleName[];
@@ -40,6 +42,12 @@ export const CUT_OFF: readonly ScheduledFault[] = [
 
 function cutOff(...sides: readonly (readonly string[])[]): ScheduledFault['fault'] {
   return { kind: 'partition', sides, direction: 'both', forMs: 8_000 };
+}
+
+/** The nodes and faults of a scenario with these lines. */
+export function scripted(...lines: readonly string[]): Pick<SimOptions, 'nodes' | 'faults'> {
+  const { nodes, faults } = parseScenario(lines.join('\n'));
+  return { nodes, faults };
 }
 
 /** Use the long default grace period unless the bug concerns tombstones. */
@@ -98,9 +106,9 @@ async function findViolation(hunt: Hunt): Promise<Found | undefined> {
   const takeOut = plant();
   try {
     for (const seed of seedsOf(seeds)) {
-      const { violations } = await runSeed(seed, options);
+      const { violations, excused } = await runSeed(seed, options);
       const rules = [...new Set(violations.map((one) => one.rule))];
-      if (rules.includes(rule)) return { seed, rules };
+      if (rules.includes(rule)) return { seed, rules, violations, excused };
     }
     return undefined;
   } finally {

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import {
   auditProblems,
   bookProblems,
+  readingProblems,
   type Counters,
   type Transfer,
 } from '../../../../src/sim/bank/check-books.js';
@@ -21,7 +22,7 @@ describe('an audit', () => {
 describe('the final books', () => {
   const problemsOf = (outcome: Transfer['outcome'], final: Record<string, number>): string[] => [
     ...bookProblems(
-      [{ marker: 't', from: 'merchant', to: 'ann', amount: 5, outcome }],
+      [{ marker: 't', from: 'merchant', to: 'ann', amount: 5, startMs: 0, outcome }],
       counters(final),
     ),
   ];
@@ -44,5 +45,30 @@ describe('the final books', () => {
     expect(problemsOf('unknown', { t: 1, merchant: -5 })).toEqual([
       'ann has 0, but its transfers add up to 5',
     ]);
+  });
+
+  it('have only one of the transfers that share an id', () => {
+    const terms = { from: 'merchant', to: 'ann', amount: 0, id: 'p', startMs: 0 };
+    const twins = ['t', 'u'].map((marker): Transfer => ({ marker, outcome: 'unknown', ...terms }));
+    expect([...bookProblems(twins, counters({ t: 1 }))]).toEqual([]);
+    expect([...bookProblems(twins, counters({ t: 1, u: 1 }))]).toHaveLength(1);
+  });
+});
+
+describe('a balance that is read from 10 to 20 ms', () => {
+  it.each([
+    [0, 5, [5]],
+    [0, 15, [0, 5]],
+    [15, 30, [0, 5]],
+    [0, Infinity, [0, 5]],
+    [25, 30, [0]],
+  ])('after a transfer of 5 from %d to %d ms may be %j', (startMs, appliedMs, right) => {
+    const terms = { marker: 't', from: 'merchant', to: 'ann', amount: 5 };
+    const transfer: Transfer = { startMs, appliedMs, outcome: 'applied', ...terms };
+    const isExplained = (ann: number): boolean => {
+      const reading = { balances: counters({ ann }), startMs: 10, endMs: 20 };
+      return [...readingProblems([reading], [transfer], counters({ t: 1 }))].length === 0;
+    };
+    expect([-5, 0, 5].filter(isExplained)).toEqual(right);
   });
 });

@@ -1,5 +1,11 @@
 import { expect, it } from 'vitest';
 import { KvError } from '../../../../src/core/errors.js';
+import {
+  needsOf,
+  type CallKeys,
+  type TimedOperation,
+} from '../../../../src/sim/data-centres/ended-operation.js';
+import { place } from '../../../../src/sim/data-centres/level-groups.js';
 import { parseScenario } from '../../../../src/sim/faults/scenario-file.js';
 import { AvailabilityWatch } from '../../../../src/sim/run/availability-watch.js';
 import { BootedCluster, withLittleUpkeep } from '../../../support/cluster/booted-cluster.js';
@@ -9,11 +15,13 @@ const TIMEOUT = new KvError('KV_READ_TIMEOUT', 'no quorum replied');
 const CORRUPT = new KvError('KV_READ_TIMEOUT', 'no quorum replied', {
   replicas: [{ node: 'n1', state: 'corrupt' }],
 });
+const INTERNAL = new KvError('KV_INTERNAL', 'a bug');
 const CUT = 'partition n1 | n2 | n3';
 
 /** The faults, the second in which a quorum read fails, its error, and the verdict. */
 const CASES = [
   ['', 20, TIMEOUT, 'violation'],
+  ['', 20, INTERNAL, 'violation'],
   [`at 10s ${CUT} for 11s`, 20.5, TIMEOUT, 'long-cut'],
   [`at 12s ${CUT} for 9s`, 20.5, TIMEOUT, 'violation'],
   [`at 10s ${CUT} for 11s`, 21.5, TIMEOUT, 'violation'],
@@ -29,8 +37,9 @@ const CASES = [
   [`at 10s network loss 5% for 10s\nat 10s ${CUT} for 10s`, 15, TIMEOUT, 'not judged'],
   ['at 1s clock of n1 +1h', 15, TIMEOUT, 'wrong-clocks'],
   ['at 1s clock of n1 +1h', 22, TIMEOUT, 'violation'],
-  ['at 10s rot n1', 20, CORRUPT, 'corrupt-record'],
-  ['at 30s rot n1', 20, CORRUPT, 'violation'],
+  ['at 10s rot n1\nat 10s hang-disk n2 for 20s', 20, CORRUPT, 'corrupt-record'],
+  ['at 10s rot n1', 20, CORRUPT, 'violation'],
+  ['at 30s rot n1\nat 10s hang-disk n2 for 20s', 20, CORRUPT, 'violation'],
 ] as const;
 
 // The watches only read these faults from their schedules, so one healthy cluster serves them all.
@@ -42,7 +51,8 @@ it('excuses a failed call only within the bounds of each excuse', async () => {
   const watches = CASES.map(([lines, second, result]) => {
     const watch = new AvailabilityWatch(world, 1);
     watch.start(parseScenario(`nodes 3\n${lines}`).faults);
-    watch.ended({ ...read, startMs: scheduler.nowMs() + second * 1000, result });
+    const startMs = scheduler.nowMs() + second * 1000;
+    watch.ended({ ...read, startMs, endMs: startMs + 5_000, result });
     return watch;
   });
   await scheduler.advance(40_000);
@@ -56,24 +66,95 @@ it('excuses a failed call only within the bounds of each excuse', async () => {
   }
 });
 
-it.each([
-  [2, ['a', 'b'], 2, 'far-contention'],
-  [1, ['a', 'b'], 2, 'violation'],
-  [2, ['{t}a', '{t}b'], 2, 'violation'],
-  [2, ['a', 'b'], 1, 'violation'],
-])('in %i data centres, judges the keys %j with %i calls as %s', async (...row) => {
-  const [dcs, needs, calls, wanted] = row;
-  const cluster = await BootedCluster.of(3, 1, withLittleUpkeep);
-  const watch = new AvailabilityWatch(worldOf(cluster, ['c1']), dcs);
-  watch.start([]);
-  const call = { client: 'c1', kind: 'call', namespace: 'default', key: 'k', level: 'quorum' };
-  for (let i = 0; i < calls; i++)
-    watch.ended({ ...call, needs, startMs: cluster.scheduler.nowMs(), result: TIMEOUT });
-  await cluster.scheduler.advance(6_000);
-  const verdicts = new Set<string>();
-  watch.check({
-    report: () => void verdicts.add('violation'),
-    excuse: (excuse) => void verdicts.add(excuse),
+/** A call of the namespace `default`, which fails after `tookMs` unless `result` says otherwise. */
+interface Call extends CallKeys {
+  readonly second: number;
+  readonly tookMs?: number;
+  readonly result?: TimedOperation['result'];
+}
+
+/** Returns the verdict on the last call of each row. Only the other calls' client is exempt. */
+async function verdictsOf(
+  cluster: BootedCluster,
+  rows: readonly { dcs?: number; lines?: string; calls: readonly Call[] }[],
+): Promise<readonly string[]> {
+  const { scheduler } = cluster;
+  const world = worldOf(cluster, ['c1']);
+  const common = { kind: 'call', namespace: 'default', key: 'k', level: 'quorum' };
+  const watches = rows.map(({ dcs = 1, lines = '', calls }) => {
+    const watch = new AvailabilityWatch(world, dcs);
+    watch.start(parseScenario(`nodes 5\n${lines}`).faults);
+    watch.exempt.add('c2');
+    for (const call of calls) {
+      const { second, tookMs = 5_000, result = TIMEOUT } = call;
+      const client = call === calls.at(-1) ? 'c1' : 'c2';
+      const startMs = scheduler.nowMs() + second * 1000;
+      watch.ended({
+        client,
+        startMs,
+        endMs: startMs + tookMs,
+        result,
+        ...needsOf(call),
+        ...common,
+      });
+    }
+    return watch;
   });
-  expect([...verdicts]).toEqual([wanted]);
+  await scheduler.advance(50_000);
+  return watches.map((watch) => {
+    let verdict = 'not judged';
+    watch.check({ report: () => (verdict = 'violation'), excuse: (excuse) => (verdict = excuse) });
+    return verdict;
+  });
+}
+
+it('excuses contention only across data centres, behind transactions that get through', async () => {
+  const waiter: Call = { second: 1, writes: ['a', 'b'] };
+  const rival: Call = { second: 2, tookMs: 500, result: [], writes: ['b', 'c'] };
+  const behind = (one: Call, last = waiter) => ({ dcs: 2, calls: [one, last] });
+  const rows = [
+    [behind(rival), 'far-contention'],
+    [{ ...behind(rival), dcs: 1 }, 'violation'],
+    [{ dcs: 2, calls: [waiter] }, 'violation'],
+    [behind({ ...rival, result: TIMEOUT }), 'violation'],
+    [behind({ ...rival, writes: ['c', 'd'] }), 'violation'],
+    [behind({ ...rival, writes: ['b'] }), 'violation'],
+    [behind({ ...rival, second: 7 }), 'violation'],
+    [behind(rival, { ...waiter, tookMs: 2_000 }), 'violation'],
+    [behind(rival, { ...waiter, result: INTERNAL }), 'violation'],
+  ] as const;
+  const cluster = await BootedCluster.of(3, 1, withLittleUpkeep);
+  const verdicts = await verdictsOf(
+    cluster,
+    rows.map(([row]) => row),
+  );
+  expect(verdicts).toEqual(rows.map(([, wanted]) => wanted));
+});
+
+it('judges a call by its own keys, unless a transaction in mid-flight has locked one', async () => {
+  const cluster = await BootedCluster.of(5, 1, withLittleUpkeep);
+  const isLost = (key: string): boolean => {
+    const [owners = []] = place(cluster.view('n1'), { namespace: 'default', key })?.sets ?? [];
+    return owners.filter(({ name }) => name === 'n1' || name === 'n2').length === 2;
+  };
+  const keys = Array.from({ length: 50 }, (_, i) => `k${i}`);
+  const [lost = ''] = keys.filter(isLost);
+  const [healthy = '', other = ''] = keys.filter((key) => !isLost(key));
+  const cut = (from: number, seconds: number) =>
+    `at ${from}s partition n1 | n2 | n3,n4,n5 for ${seconds}s`;
+  const holder: Call = { second: 9, writes: [healthy, lost] };
+  const read: Call = { second: 30, reads: [healthy] };
+  const rows = [
+    [[read], 'violation'],
+    [[{ ...read, reads: [healthy, lost] }], 'not judged'],
+    [[{ ...read, id: lost }], 'not judged'],
+    [[holder, read], 'lost-decider'],
+    [[{ ...holder, second: 9.5, tookMs: 10, result: [] }, read], 'lost-decider'],
+    [[{ ...holder, second: 5, tookMs: 10, result: [] }, read], 'violation'],
+    [[{ ...holder, writes: [healthy, other] }, read], 'violation'],
+    [[{ ...holder, writes: [other, lost] }, read], 'violation'],
+  ] as const;
+  const freed = { lines: `${cut(10, 5)}\n${cut(28, 20)}`, calls: [holder, read] };
+  const cases = [...rows.map(([calls]) => ({ lines: cut(10, 40), calls })), freed];
+  expect(await verdictsOf(cluster, cases)).toEqual([...rows.map(([, one]) => one), 'violation']);
 });

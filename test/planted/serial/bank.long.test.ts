@@ -1,0 +1,72 @@
+import { describe, expect, it } from 'vitest';
+import { KvClient } from '../../../src/client/client.js';
+import { Dispatcher } from '../../../src/client/operations/dispatcher.js';
+import { KvError } from '../../../src/core/errors.js';
+import { LIMITS } from '../../../src/core/limits.js';
+import { pause } from '../../../src/env/pause.js';
+import { InFlight } from '../../../src/restore/by-node/in-flight.js';
+import { LogReader } from '../../../src/restore/log-reader.js';
+import { utf8Decode } from '../../../src/stdx/bytes.js';
+import { expectCaught, inMethod } from '../../support/sim/find-violation.js';
+
+const CALM = { mode: 'bank', nodes: 3, clients: 4, minutes: 0.3, faults: 'none' } as const;
+
+/** The error and the wait are those of real contention. */
+const everyTransferFails = inMethod(
+  Dispatcher.prototype,
+  'run',
+  (run) =>
+    async function (this: Dispatcher, request, options) {
+      const isTransfer =
+        request.kind === 'transact' &&
+        request.writes.length === 3 &&
+        request.writes.some(({ key }) => utf8Decode(key).startsWith('customer'));
+      if (!isTransfer) return await run.call(this, request, options);
+      await pause(this.context.clock, LIMITS.clientTotalMs);
+      throw new KvError('KV_CONTENDED', 'other transactions used the same keys');
+    },
+);
+
+/** Each audit is consistent, but returns what the client's first one found. */
+const staleAudits = inMethod(KvClient.prototype, 'transaction', (right) => {
+  const first = new WeakMap<KvClient, unknown>();
+  return async function (this: KvClient, ...call: Parameters<typeof right>) {
+    const result = await right.apply(this, call);
+    if (Array.isArray(result) && !first.has(this)) first.set(this, result);
+    return Array.isArray(result) ? first.get(this) : result;
+  } as typeof right;
+});
+
+const uncorrected = inMethod(InFlight.prototype, 'correct', () => () => Promise.resolve());
+
+const lateMoment = inMethod(
+  LogReader.prototype,
+  'isLate',
+  (isLate) =>
+    function (this: LogReader, namespace, version) {
+      return isLate.call(this, namespace, { ...version, ms: version.ms - 1_000 });
+    },
+);
+
+describe('the bank catches it when', () => {
+  it('every transfer fails, in two data centres with ring changes', async () => {
+    // This seed has no home, so far-contention may apply.
+    const shape = { nodes: 6, dcs: 2, ringChanges: true, clients: 4, minutes: 0.5 };
+    const hunt = { mode: 'bank', plant: everyTransferFails, seeds: [14] } as const;
+    const { rules } = await expectCaught({ rule: 'level-unavailable', ...hunt, ...shape });
+    expect(rules).toContain('never-succeeds');
+  });
+
+  it('audits are stale', async () => {
+    await expectCaught({ plant: staleAudits, rule: 'books-differ', seeds: 3, ...CALM });
+  });
+
+  // Each seed checks one further kind of restore, or none.
+  it.each([
+    ['a restore by node keeps what is later than the cut', uncorrected, [7, 10, 13, 16], /by node/],
+    ['a restore with --at takes a second too much', lateMoment, [4], /backup \S+ at \d/],
+  ])('%s', async (_, ...[plant, seeds, message]) => {
+    const { violations } = await expectCaught({ plant, rule: 'books-differ', seeds, ...CALM });
+    expect(violations.map((one) => one.message).join()).toMatch(message);
+  });
+});
