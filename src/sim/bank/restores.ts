@@ -4,7 +4,7 @@ import { expected, KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
 import type { Random } from '../../env/random.js';
-import { refusalCodeOf } from '../../node/serial/receipts.js';
+import { hasApplied } from '../../node/serial/receipts.js';
 import type { BackupLogs } from '../../restore/backup-log.js';
 import { logsAt } from '../../restore/backup-moment.js';
 import { BackupOwners } from '../../restore/backup-owners.js';
@@ -175,8 +175,8 @@ async function restore(moment: Awaited<ReturnType<typeof logsAt>>): Promise<Rest
     for await (const bytes of ids(piece)) {
       const restored = decodeRestoredId(bytes);
       assert(restored !== undefined, 'the merge encodes its ids');
-      const { id, result } = restored.receipt;
-      if (refusalCodeOf(result) === undefined) appliedIds.add(utf8Decode(id.subarray(1)));
+      const { receipt } = restored;
+      if (hasApplied(receipt)) appliedIds.add(utf8Decode(receipt.id.subarray(1)));
     }
     return 0;
   });
