@@ -98,7 +98,7 @@ export function boundOutputs(): BoundedOutput {
 
 /** Counts the lines that this process has dropped. */
 export function droppedLines(): number {
-  return [...outputs.values()].reduce((sum, output) => sum + output.droppedLines, 0);
+  return outputs.values().reduce((sum, output) => sum + output.droppedLines, 0);
 }
 
 type StandardStream = typeof process.stdout | typeof process.stderr;

@@ -38,7 +38,7 @@ export function keyPlaces(text: string): ReadonlyMap<string, KeyPlace> {
     for (const key of isTable || !inTable ? statement.keys : []) {
       const begin = { line: at + 1, column: first.length - first.trimStart().length + 1 };
       const value = isTable ? begin.column : (KEY.exec(first)?.[0].length ?? 0) + 1;
-      if (!places.has(key)) places.set(key, { key: begin, value: { ...begin, column: value } });
+      places.getOrInsert(key, { key: begin, value: { ...begin, column: value } });
     }
     at = statement.end;
   }

@@ -29,8 +29,7 @@ export class VoteHistory<V extends Vote> {
 
   /** Adds a write, or without `vote` a removal. Each node's changes must arrive in log order. */
   add(source: number, kind: 'head' | 'open', vote: V | undefined): void {
-    const node = this.#nodes.get(source) ?? { recent: [] };
-    this.#nodes.set(source, node);
+    const node = this.#nodes.getOrInsert(source, { recent: [] });
     const before = node[kind];
     node[kind] = vote;
     if (vote === undefined) {

@@ -95,15 +95,13 @@ export class RouterMetrics {
       (isWrite(request) ? this.#writes : this.#reads).record(nowMs, tookMs);
       duration.observe(tookMs / 1000);
     }
-    let counter = outcomes.get(outcome);
-    if (counter === undefined) {
-      counter = this.#metrics.counter({
+    const counter = outcomes.getOrInsertComputed(outcome, () =>
+      this.#metrics.counter({
         name: 'kv_router_operations_total',
         help: 'Client operations that a router answered.',
         labels: { kind, outcome },
-      });
-      outcomes.set(outcome, counter);
-    }
+      }),
+    );
     counter.inc();
   }
 

@@ -385,13 +385,11 @@ export class MemoryDisk implements Disk {
   }
 
   #faultsOf(name: string): FolderFaults {
-    const faults = this.#faults.get(name) ?? {
+    return this.#faults.getOrInsertComputed(name, () => ({
       failing: undefined,
       lasting: false,
       unreadable: new Set(),
-    };
-    this.#faults.set(name, faults);
-    return faults;
+    }));
   }
 
   #log(name: string): Log {

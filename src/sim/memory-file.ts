@@ -47,7 +47,7 @@ export class MemoryFile {
       while (this.#pages.length < index) this.#pages.push(ZEROS);
       this.#pages[index] = page;
       if (durable) this.#onDisk.delete(index);
-      else if (!this.#onDisk.has(index)) this.#onDisk.set(index, before);
+      else this.#onDisk.getOrInsert(index, before);
       written += part.length;
     }
     this.#bytes = Math.max(this.#bytes, position + content.length);

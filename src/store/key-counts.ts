@@ -199,11 +199,7 @@ export class KeyCounts<Field extends string = 'bytes'> implements Derivation {
     const counted = this.#counted;
     if (record === undefined || !counted.includes(record)) return;
     const namespace = namespaceOfData(dataKey);
-    let tally = this.#tallies.get(namespace);
-    if (tally === undefined) {
-      tally = this.#tallyOf(() => 0);
-      this.#tallies.set(namespace, tally);
-    }
+    const tally = this.#tallies.getOrInsertComputed(namespace, () => this.#tallyOf(() => 0));
     this.#unsaved.add(namespace);
     for (const field of counted.fields)
       tally[field] += sign * counted.amountOf(field, dataKey, record);

@@ -218,9 +218,8 @@ export function recordedJobs(records: JobRecords): readonly JobView[] {
     // A lock from a backup says nothing about this cluster.
     if (restore === undefined) run = restartRecordOf(namespace) ?? run;
     else {
-      const found = restores.get(restoreId(restore)) ?? { restore, names: [] };
+      const found = restores.getOrInsert(restoreId(restore), { restore, names: [] });
       found.names.push(name);
-      restores.set(restoreId(restore), found);
     }
   }
   return [
@@ -317,7 +316,7 @@ function withWorkers(
     ...view,
     step: silent.length === heard.length ? '' : step,
     share: heard.reduce((sum, { share }) => sum + share, workers - missing.length) / workers,
-    movedBytes: [...latest.values()].reduce((sum, { movedBytes }) => sum + movedBytes, 0),
+    movedBytes: latest.values().reduce((sum, { movedBytes }) => sum + movedBytes, 0),
     problem: silent.length === 0 ? '' : `${who} stopped reporting: run the restore again`,
   };
   const paced = withTimeLeft(joined, isSteady ? leftMs : undefined);

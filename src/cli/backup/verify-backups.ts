@@ -92,7 +92,7 @@ export async function verifyBackups(
   backups: readonly StoredBackup[],
   { allowsPartial, progress }: VerifyOptions,
 ): Promise<readonly VerifiedBackup[]> {
-  const totalBytes = [...(await addedBytesOf(backups)).values()].reduce((a, b) => a + b, 0);
+  const totalBytes = (await addedBytesOf(backups)).values().reduce((a, b) => a + b, 0);
   let doneBytes = 0;
   const advance = (bytes: number): Promise<void> => progress((doneBytes += bytes), totalBytes);
   const found = new Map<StoredPart, readonly KvError[]>();

@@ -30,9 +30,7 @@ export class Tally {
 
   /** The latencies of one kind of operation. */
   of(kind: string): Histogram {
-    let latencies = this.kinds.get(kind);
-    if (latencies === undefined) this.kinds.set(kind, (latencies = new Histogram()));
-    return latencies;
+    return this.kinds.getOrInsertComputed(kind, () => new Histogram());
   }
 
   /** The latencies of all kinds together. */

@@ -325,9 +325,8 @@ class ImportRun {
         parts.length > 1 ? `${reason} (${JSON.stringify(file)})` : reason,
       );
       const bytes = Buffer.from(text);
-      const texts = rejected.get(part) ?? [];
+      const texts = rejected.getOrInsert(part, []);
       texts.push(source.input.encoding === 'binary' ? restoredBytes(bytes) : bytes);
-      rejected.set(part, texts);
       if (this.#problems.length < SHOWN) this.#problems.push({ file, line, reason });
     }
     for (const [part, texts] of rejected) await journal.reject(part, Buffer.concat(texts));

@@ -139,9 +139,13 @@ function quorumsOf(survey: Survey): readonly Quorums[] {
       };
       const key = JSON.stringify([isPlanned, replication, home, hasLocal]);
       const placement = Placement.of(ring, replication);
-      const quorums: Quorums = found.get(key) ?? { namespaces: [], placement, isPlanned, groupsOf };
+      const quorums: Quorums = found.getOrInsert(key, {
+        namespaces: [],
+        placement,
+        isPlanned,
+        groupsOf,
+      });
       quorums.namespaces.push(name);
-      found.set(key, quorums);
     }
   }
   return [...found.values()];
@@ -155,9 +159,8 @@ function rangeProblems(quorums: Quorums, outage: Outage): StopProblem[] {
     for (const [dc, nodeIds] of groupsOf(placement.replicaSetAt(index)))
       for (const lacking of lackingIn(nodeIds, outage)) {
         const key = `${dc ?? ''} ${lacking.length === 0}`;
-        const loss = losses.get(key) ?? { dc, size: nodeIds.length, lacks: [] };
+        const loss = losses.getOrInsert(key, { dc, size: nodeIds.length, lacks: [] });
         loss.lacks.push(lacking);
-        losses.set(key, loss);
       }
   return [...losses.values()].map(({ dc, size, lacks }) => {
     const ranges = countOf(lacks.length, isPlanned ? 'planned range' : 'range');

@@ -78,7 +78,7 @@ export async function runSeeds(
   const start = (seed: number): Promise<SimReport> =>
     runner.run(optionsOf(plan, seed), (passedMs, ofMs) => {
       shares.set(seed, passedMs / ofMs);
-      const more = [...shares.values()].reduce((sum, share) => sum + share, 0);
+      const more = shares.values().reduce((sum, share) => sum + share, 0);
       return watch.working(campaign, more);
     });
   let startMs = watch.nowMs();

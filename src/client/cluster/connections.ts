@@ -43,8 +43,7 @@ export class Connections {
     const known = this.#byObject.get(endpoint);
     if (known !== undefined) return known;
     const address = formatAddress(endpoint);
-    const connection = this.#byAddress.get(address) ?? this.#open(endpoint);
-    this.#byAddress.set(address, connection);
+    const connection = this.#byAddress.getOrInsertComputed(address, () => this.#open(endpoint));
     this.#byObject.set(endpoint, connection);
     return connection;
   }
@@ -63,12 +62,7 @@ export class Connections {
 
   /** Returns the health tracker for a connection. */
   healthOf(connection: ClientConnection): NodeHealth {
-    let health = this.#health.get(connection);
-    if (health === undefined) {
-      health = new NodeHealth();
-      this.#health.set(connection, health);
-    }
-    return health;
+    return this.#health.getOrInsertComputed(connection, () => new NodeHealth());
   }
 
   /**

@@ -203,8 +203,7 @@ export class DirectQuorums {
     if (this.#hot.find(request) !== undefined) return 'hot';
     const nodes = map.replicasOf(request.key, request.namespace);
     if (nodes.length < 2) return 'level';
-    let set = sets.get(nodes);
-    if (set === undefined) sets.set(nodes, (set = { plan: undefined, isMoving: false }));
+    const set = sets.getOrInsertComputed(nodes, () => ({ plan: undefined, isMoving: false }));
     if (set.isMoving) return 'moving';
     const connections = this.#connect(nodes, nowMs);
     if (typeof connections === 'string') return connections;

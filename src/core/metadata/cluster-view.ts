@@ -135,12 +135,7 @@ class EpochView extends LayoutView implements ClusterView {
 function perNamespace<T>(make: (namespace: Namespace) => T): (namespace: Namespace) => T {
   const known = new WeakMap<Namespace, T>();
   return (namespace) => {
-    let made = known.get(namespace);
-    if (made === undefined) {
-      made = make(namespace);
-      known.set(namespace, made);
-    }
-    return made;
+    return known.getOrInsertComputed(namespace, () => make(namespace));
   };
 }
 

@@ -8,11 +8,10 @@ export function memberOf(
   { members }: Pick<ClusterMetadata, 'members'>,
   nodeId: NodeId,
 ): Member | undefined {
-  let byId = byList.get(members);
-  if (byId === undefined) {
-    byId = new Map(members.map((member) => [member.nodeId, member]));
-    byList.set(members, byId);
-  }
+  const byId = byList.getOrInsertComputed(
+    members,
+    () => new Map(members.map((member) => [member.nodeId, member])),
+  );
   return byId.get(nodeId);
 }
 

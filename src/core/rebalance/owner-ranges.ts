@@ -25,9 +25,7 @@ const allRanges = new WeakMap<OwnerMap, readonly OwnedRange[]>();
  */
 export function ownedRanges(view: RangeView, namespace: Namespace): readonly OwnedRange[] {
   const map = view.ownerMapOf(namespace);
-  const ranges = allRanges.get(map) ?? withOwners(map, map.pieces().all());
-  allRanges.set(map, ranges);
-  return ranges;
+  return allRanges.getOrInsertComputed(map, () => withOwners(map, map.pieces().all()));
 }
 
 /** Returns the ranges that overlap any of the spans. */

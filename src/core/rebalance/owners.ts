@@ -52,9 +52,7 @@ export class OwnerMap {
   static of(now: Placement, planned: PlannedPlacement | undefined): OwnerMap {
     const known = mapsOf(now, planned?.placement ?? now);
     const key = planned === undefined ? '' : `${planned.step} ${planned.movesHome === true}`;
-    const map = known.get(key) ?? new OwnerMap(now, planned);
-    known.set(key, map);
-    return map;
+    return known.getOrInsertComputed(key, () => new OwnerMap(now, planned));
   }
 
   /** The ring, cut at its current and planned tokens. Each piece has uniform owners. */
@@ -65,26 +63,12 @@ export class OwnerMap {
   ownersOf(token: Token): Owners {
     const old = this.now.replicaSetOf(token);
     if (this.planned !== undefined) return this.#internPair(old, this.#next.replicaSetOf(token));
-    let owners = this.#settled.get(old);
-    if (owners === undefined) {
-      owners = this.#make(old, old);
-      this.#settled.set(old, owners);
-    }
-    return owners;
+    return this.#settled.getOrInsertComputed(old, () => this.#make(old, old));
   }
 
   #internPair(old: readonly NodeId[], next: readonly NodeId[]): Owners {
-    let known = this.#pairs.get(old);
-    if (known === undefined) {
-      known = new Map();
-      this.#pairs.set(old, known);
-    }
-    let owners = known.get(next);
-    if (owners === undefined) {
-      owners = this.#make(old, next);
-      known.set(next, owners);
-    }
-    return owners;
+    const known = this.#pairs.getOrInsertComputed(old, () => new Map());
+    return known.getOrInsertComputed(next, () => this.#make(old, next));
   }
 
   #make(old: readonly NodeId[], planned: readonly NodeId[]): Owners {

@@ -47,6 +47,6 @@ function numbered(texts: readonly string[]): {
   readonly count: number;
 } {
   const byText = new Map<string, number>();
-  for (const text of texts) if (!byText.has(text)) byText.set(text, byText.size);
+  for (const text of texts) byText.getOrInsert(text, byText.size);
   return { numbers: Uint16Array.from(texts, (text) => byText.get(text) ?? 0), count: byText.size };
 }

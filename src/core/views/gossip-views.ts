@@ -82,9 +82,8 @@ export function observerGroups({ nodes, observers, groups }: GossipView): readon
   for (const { node, sees } of observers) {
     if (sees === undefined) continue;
     const liveness = packLiveness(nodes.map(({ name }) => seenBy({ node, sees }, name) ?? 'up'));
-    const group = found.get(liveness.join()) ?? { observers: [], liveness };
+    const group = found.getOrInsert(liveness.join(), { observers: [], liveness });
     group.observers.push(node);
-    found.set(liveness.join(), group);
   }
   return [...found.values()].sort((a, b) => b.observers.length - a.observers.length);
 }

@@ -29,9 +29,7 @@ const backlogs = new WeakMap<readonly NodeView[], readonly TargetHints[]>();
 
 /** Groups the reported hints by target, largest backlog first. */
 export function hintsByTarget({ nodes }: Pick<StatusView, 'nodes'>): readonly TargetHints[] {
-  const backlog = backlogs.get(nodes) ?? backlogOf(nodes);
-  backlogs.set(nodes, backlog);
-  return backlog;
+  return backlogs.getOrInsertComputed(nodes, () => backlogOf(nodes));
 }
 
 /** Sums the hints that brief reports count but do not list by target. */

@@ -115,7 +115,7 @@ export function partsByFolder(
 ): readonly (readonly StoredPart[])[] {
   const byFolder = new Map<BackupFolder, StoredPart[]>();
   for (const part of backups.flatMap(({ parts }) => parts)) {
-    if (!byFolder.has(part.folder)) byFolder.set(part.folder, []);
+    byFolder.getOrInsert(part.folder, []);
     byFolder.get(part.folder)?.push(part);
   }
   return [...byFolder.values()];
@@ -130,7 +130,7 @@ async function manifestsById(
   });
   const byId = new Map<string, ManifestFile[]>();
   for (const file of folders.flatMap((folder) => byFolder.get(folder) ?? [])) {
-    if (!byId.has(file.id)) byId.set(file.id, []);
+    byId.getOrInsert(file.id, []);
     byId.get(file.id)?.push(file);
   }
   return [...byId].sort(([a], [b]) => (a < b ? -1 : 1));

@@ -220,8 +220,7 @@ function alertSeries(alerts: readonly AlertView[]): readonly Series[] {
   for (const alert of alerts) {
     const [scope, names] = subjectsOf(alert);
     const kind = [alert.code, alert.severity, scope];
-    const known = kinds.get(kind.join()) ?? new Map<string, Series>();
-    kinds.set(kind.join(), known);
+    const known = kinds.getOrInsertComputed(kind.join(), () => new Map<string, Series>());
     for (const name of names) {
       const subject = known.has(name) || known.size < MAX_SUBJECTS ? name : OTHER_SUBJECTS;
       const value = (known.get(subject)?.value ?? 0) + 1;

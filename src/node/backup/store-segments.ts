@@ -43,7 +43,7 @@ export async function linkSegments(
       const { number } = segment;
       if (hold?.has(number) !== true)
         throw new KvError('KV_UNAVAILABLE', `the log no longer has segment ${number}`);
-      if (!missing.has(number)) missing.set(number, { segment, from: [] });
+      missing.getOrInsert(number, { segment, from: [] });
       missing.get(number)?.from.push(destination);
     }
   for (const [at, { number }] of segments.entries()) {

@@ -146,8 +146,7 @@ export class DirtySlots {
   }
 
   #note(marked: MarkedSlot): void {
-    let bits = this.#durable.get(marked.namespace);
-    if (bits === undefined) this.#durable.set(marked.namespace, (bits = new SlotBits()));
+    const bits = this.#durable.getOrInsertComputed(marked.namespace, () => new SlotBits());
     if (bits.set(marked.slot)) this.#count += 1;
     this.#unwritten.delete(slotNumber(marked));
   }

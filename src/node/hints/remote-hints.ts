@@ -65,7 +65,7 @@ export class RemoteHints {
     const dc = this.#dcOf(target);
     const isAway = (other: NodeId): boolean =>
       this.#dcOf(other) === dc && !this.#isReachable(other);
-    if ([...this.#parts.hints.tallies.all().keys()].some(isAway)) {
+    if (this.#parts.hints.tallies.all().keys().some(isAway)) {
       this.#gatherUntilMs.set(target, untilMs);
       return nowMs < untilMs;
     }

@@ -38,8 +38,7 @@ export async function collectCounts(
     const periods = await countsOf(parts, nodeId, query);
     if (typeof periods === 'string') return [{ node: name, cause: periods }];
     for (const period of periods) {
-      const tally = tallies.get(period.startMs) ?? new HotTally();
-      tallies.set(period.startMs, tally);
+      const tally = tallies.getOrInsertComputed(period.startMs, () => new HotTally());
       tally.add(period);
     }
     return [];

@@ -8,7 +8,7 @@ export function hotKeyAlerts(reports: readonly NodeReport[]): AlertView[] {
   const found = reports.flatMap(({ hotKey }) => hotKey ?? []);
   const busiest = new Map<string, HotKeyReport>();
   for (const one of found.sort((a, b) => b.loadPerSecond - a.loadPerSecond))
-    if (!busiest.has(one.namespace)) busiest.set(one.namespace, one);
+    busiest.getOrInsert(one.namespace, one);
   return [...busiest.values()].map(({ namespace, isTag, operationsPerSecond, loadPerSecond }) => {
     const size = loadPerSecond > 1.5 * operationsPerSecond ? ' with large values' : '';
     const rate = `${formatRate(operationsPerSecond)} operations a second${size}`;

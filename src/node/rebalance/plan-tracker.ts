@@ -260,15 +260,13 @@ export class PlanTracker {
   }
 
   #tallyOf(plan: number): Tally {
-    const tally = this.#tallies.get(plan) ?? {
+    return this.#tallies.getOrInsertComputed(plan, () => ({
       ownBytes: 0,
       savedBytes: 0,
       recentBytes: [0],
       progress: { share: 0, movedBytes: 0, totalBytes: 0 },
       byNode: new Map<NodeId, number>(),
-    };
-    this.#tallies.set(plan, tally);
-    return tally;
+    }));
   }
 }
 

@@ -202,7 +202,7 @@ export class JobProgress {
   }
 
   #moves(): RangeRepairResult {
-    return [...this.#moving.values()].reduce(sumOf, this.#record.moves);
+    return this.#moving.values().reduce(sumOf, this.#record.moves);
   }
 
   #tookMs(): number {

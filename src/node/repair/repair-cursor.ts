@@ -87,8 +87,7 @@ function sumsOf(groups: readonly RepairGroup[]): object {
   for (const { namespace, owners, runs, isMoving } of groups) {
     add(isMoving === true ? -namespace : namespace);
     for (const nodeId of owners) {
-      const number = numbers.get(nodeId) ?? numbers.size;
-      numbers.set(nodeId, number);
+      const number = numbers.getOrInsert(nodeId, numbers.size);
       add(number);
     }
     for (const { from, to } of runs) {

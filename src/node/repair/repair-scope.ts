@@ -50,12 +50,11 @@ export function* planOf(
     if ((at + 1) % GROUPS_AT_ONCE === 0) yield;
     let alive = 0;
     for (const nodeId of owners) {
-      const owner = byOwner.get(nodeId) ?? {
+      const owner = byOwner.getOrInsertComputed(nodeId, () => ({
         node: nameOf(nodeId),
         ranges: new RangeCount(),
         alive: isAlive(nodeId),
-      };
-      byOwner.set(nodeId, owner);
+      }));
       owner.ranges.add(group);
       if (owner.alive) alive += 1;
     }

@@ -61,10 +61,9 @@ export class RepairTimes {
     const map = this.#times.get(namespace);
     if (map === undefined) return 0;
     const known = this.#oldest.getOrInsertComputed(namespace, () => new WeakMap());
-    const atMs =
-      known.get(runs) ?? runs.reduce((min, run) => Math.min(min, map.lowest(run)), Infinity);
-    known.set(runs, atMs);
-    return atMs;
+    return known.getOrInsertComputed(runs, () =>
+      runs.reduce((min, run) => Math.min(min, map.lowest(run)), Infinity),
+    );
   }
 
   /**
@@ -127,9 +126,7 @@ export class RepairTimes {
   }
 
   #mapOf(namespace: number): SlotMap {
-    let map = this.#times.get(namespace);
-    if (map === undefined) this.#times.set(namespace, (map = new SlotMap()));
-    return map;
+    return this.#times.getOrInsertComputed(namespace, () => new SlotMap());
   }
 
   async #write(namespace: number): Promise<void> {

@@ -43,6 +43,6 @@ export class UnreadableCopies {
 
   /** Whether a partner has no unreadable records. */
   hasNoneAt(partnerIndex: number): boolean {
-    return [...this.#slots.values()].every(({ copies }) => copies[partnerIndex] === 0);
+    return this.#slots.values().every(({ copies }) => copies[partnerIndex] === 0);
   }
 }

@@ -131,12 +131,9 @@ export class WriteForwarder {
   }
 
   #budgetOf(link: PeerLink): ByteBudget {
-    let budget = this.#budgets.get(link);
-    if (budget === undefined) {
-      budget = this.#budget.child(LIMITS.forwardReplicaBytes);
-      this.#budgets.set(link, budget);
-    }
-    return budget;
+    return this.#budgets.getOrInsertComputed(link, () =>
+      this.#budget.child(LIMITS.forwardReplicaBytes),
+    );
   }
 
   #failure(code: ErrorCode, { nodeId }: ForwardTarget, why: string): DataReply {

@@ -60,10 +60,9 @@ export function linksOf(
     const failure = liveness.linkFailure(nodeId);
     if (failure?.isLasting !== true) continue;
     const { cause, detail, forMs } = failure;
-    const links = byCause.get(cause) ?? { cause, detail, forMs, nodeIds: [] };
+    const links = byCause.getOrInsert(cause, { cause, detail, forMs, nodeIds: [] });
     links.forMs = Math.max(links.forMs, forMs);
     links.nodeIds.push(nodeId);
-    byCause.set(cause, links);
   }
   return [...byCause.values()];
 }

@@ -78,12 +78,7 @@ export class ForwarderChoice {
   }
 
   historyOf(nodeId: NodeId): ForwarderHistory {
-    let history = this.#histories.get(nodeId);
-    if (history === undefined) {
-      history = new ForwarderHistory();
-      this.#histories.set(nodeId, history);
-    }
-    return history;
+    return this.#histories.getOrInsertComputed(nodeId, () => new ForwarderHistory());
   }
 
   /** Forgets all nodes, so that former members are not kept. */

@@ -105,11 +105,7 @@ export class ReplicaPlanCache {
 
   #entryOf(namespace: Namespace, token: number): PlanEntry {
     const owners = this.view.ownersOf(namespace, token);
-    let entries = this.#entries.get(namespace.id);
-    if (entries === undefined) {
-      entries = new WeakMap();
-      this.#entries.set(namespace.id, entries);
-    }
+    const entries = this.#entries.getOrInsertComputed(namespace.id, () => new WeakMap());
     const known = entries.get(owners);
     if (known !== undefined) return known;
     const reads = new Map<string, PlannedRequest>();

@@ -104,9 +104,8 @@ function* groupsOf(
       if (packedByView.size % VIEWS_AT_ONCE === 0) yield;
     }
     const key = byteText(liveness);
-    const group = groups.get(key) ?? { observers: [], liveness };
+    const group = groups.getOrInsert(key, { observers: [], liveness });
     group.observers.push(name);
-    groups.set(key, group);
   }
   return [...groups.values()].sort((a, b) => b.observers.length - a.observers.length);
 }

@@ -37,8 +37,7 @@ export function levelsView(
   view: ClusterView,
   vantage: Vantage,
 ): Incremental<readonly LevelsView[]> {
-  const cache = known.get(view) ?? new LruCache({ maxEntries: VANTAGES_KEPT });
-  known.set(view, cache);
+  const cache = known.getOrInsertComputed(view, () => new LruCache({ maxEntries: VANTAGES_KEPT }));
   const key = `${vantage.coordinator} ${vantage.unavailable.join()}`;
   const levels = cache.get(key) ?? new Incremental(countLevels(view, vantage));
   cache.set(key, levels);
@@ -57,9 +56,8 @@ function* countLevels(view: ClusterView, vantage: Vantage): Steps<readonly Level
     samples.set(owners, tokens);
     const levels = levelsIn({ plans, namespace, unavailable }, tokens);
     const key = JSON.stringify(levels);
-    const group = groups.get(key) ?? { namespaces: [], ...levels };
+    const group = groups.getOrInsert(key, { namespaces: [], ...levels });
     group.namespaces.push(namespace.name);
-    groups.set(key, group);
     if (tokens.length * COUNTED_LEVELS.length > VIEW_LIMITS.rowsAtOnce) yield;
   }
   return [...groups.values()];

@@ -153,9 +153,7 @@ function rangeStates(
     const index = ring.rangeIndexOf(start);
     let key = '';
     for (let at = 0; at < width; at++) key += kinds[placement.memberAt(index, at)]!;
-    const state = known.get(key) ?? stateAt(start);
-    known.set(key, state);
-    return state;
+    return known.getOrInsertComputed(key, () => stateAt(start));
   };
 }
 

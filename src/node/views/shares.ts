@@ -46,10 +46,10 @@ export function defaultNamespace({ metadata }: ClusterView): Namespace {
 
 function sharesIn(view: PlannedView, namespace: Namespace): Incremental<Shares> {
   const placement = view.placementOf(namespace);
-  const shares =
-    sharesByPlacement.get(placement) ?? new Incremental(computeShares(view.ring, placement));
-  sharesByPlacement.set(placement, shares);
-  return shares;
+  return sharesByPlacement.getOrInsertComputed(
+    placement,
+    () => new Incremental(computeShares(view.ring, placement)),
+  );
 }
 
 function* computeShares(ring: Ring, placement: Placement): Steps<Shares> {

@@ -110,9 +110,11 @@ export class LuaShifts {
   }
 
   #add(request: LuaRequest): void {
-    const queue = this.#waiting.get(request.client) ?? new FifoQueue<LuaRequest>();
+    const queue = this.#waiting.getOrInsertComputed(
+      request.client,
+      () => new FifoQueue<LuaRequest>(),
+    );
     queue.push(request);
-    this.#waiting.set(request.client, queue);
   }
 
   /** If the thread was paused, the timeout may strike between scripts, and lose a request. */

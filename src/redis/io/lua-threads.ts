@@ -51,8 +51,7 @@ class LuaThreads implements ScriptRunner {
   }
 
   async run(job: ScriptJob): Promise<ScriptOutcome> {
-    const client = this.#clients.get(job.client) ?? ++this.#clientCount;
-    this.#clients.set(job.client, client);
+    const client = this.#clients.getOrInsertComputed(job.client, () => ++this.#clientCount);
     this.#meter.requested();
     const outcome = await this.#meter.work(
       'scripts',

@@ -76,9 +76,7 @@ export class KeyCounts {
   }
 
   #entryOf(namespace: string): Remembered {
-    const entry = this.#byNamespace.get(namespace) ?? { dueMs: -Infinity };
-    this.#byNamespace.set(namespace, entry);
-    return entry;
+    return this.#byNamespace.getOrInsert(namespace, { dueMs: -Infinity });
   }
 }
 

@@ -71,14 +71,13 @@ export class ListenerMetrics {
 
   failed(reply: ErrorReply): void {
     const code = codeOf(reply);
-    const counter =
-      this.#errors.get(code) ??
+    const counter = this.#errors.getOrInsertComputed(code, () =>
       this.#metrics.counter({
         name: 'kv_redis_errors_total',
         help: "Error replies to Redis commands, by kv's code or else Redis's prefix.",
         labels: { code },
-      });
-    this.#errors.set(code, counter);
+      }),
+    );
     this.#counts.errors += 1;
     counter.inc();
   }

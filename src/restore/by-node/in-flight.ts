@@ -181,12 +181,11 @@ export class InFlight {
     if (ballot === undefined || version === undefined || ballot.ms <= this.#settledMs) return;
     if (++this.#votes > VOTES_MAX)
       throw needsMerge(this.#backup.id, 'has too many recent serial writes for one node to merge');
-    const partition = this.#partitions.get(nameOf(address)) ?? {
+    const partition = this.#partitions.getOrInsertComputed(nameOf(address), () => ({
       address,
       history: new VoteHistory<RecentVote>(this.#settledMs),
       cut: new PartitionCut({ voters, settledMs: this.#settledMs, watermarkMs: 0 }),
-    };
-    this.#partitions.set(nameOf(address), partition);
+    }));
     const after = open?.proposal.after;
     const vote = { source, ballot, version, after, open: open && at };
     partition.history.add(source, kindOf(address), vote);

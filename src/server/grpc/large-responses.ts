@@ -114,8 +114,7 @@ async function prepare<List extends string, M extends Readonly<Record<List, read
     return Buffer.concat(batches);
   };
   for (const list of long) {
-    const encoded = encodedRows.get(message[list]) ?? encode(list);
-    encodedRows.set(message[list], encoded);
+    const encoded = encodedRows.getOrInsertComputed(message[list], () => encode(list));
     parts.push(await encoded);
   }
   encodings.set(message, Buffer.concat(parts));

@@ -111,14 +111,12 @@ export class PageBudget {
   }
 
   #waitOf(holder: PageHolder): Wait {
-    const wait = this.#waits.get(holder) ?? {
+    return this.#waits.getOrInsertComputed(holder, () => ({
       sinceMs: this.#clock.monotonicMs(),
       patienceMs: holder.patienceMs,
       isNewcomer: false,
       hasStarved: false,
-    };
-    this.#waits.set(holder, wait);
-    return wait;
+    }));
   }
 
   #isPatient(holder: PageHolder): boolean {

@@ -56,12 +56,9 @@ export class Authenticator implements CallerSource {
   #withoutPassword(connection: Inbound): Caller {
     if (this.hasExpired(connection))
       return this.#callerAt(connection, badCertificate('the certificate has expired'));
-    let caller = this.#ofConnection.get(connection);
-    if (caller === undefined) {
-      caller = this.#callerAt(connection, proofOf(connection));
-      this.#ofConnection.set(connection, caller);
-    }
-    return caller;
+    return this.#ofConnection.getOrInsertComputed(connection, () =>
+      this.#callerAt(connection, proofOf(connection)),
+    );
   }
 
   async #logIn(connection: Inbound, header: string): Promise<Caller> {

@@ -62,8 +62,7 @@ export function byKey(
 ): readonly KeyHistory[] {
   const keys = new Map<string, { reads: CompletedRead[]; writes: AttemptedWrite[] }>();
   for (const operation of [...history].sort((a, b) => a.startAt - b.startAt)) {
-    let entry = keys.get(operation.key);
-    if (entry === undefined) keys.set(operation.key, (entry = { reads: [], writes: [] }));
+    const entry = keys.getOrInsertComputed(operation.key, () => ({ reads: [], writes: [] }));
     if (operation.kind === 'put' || operation.kind === 'delete')
       entry.writes.push(attempted(operation, isStrong(operation)));
     else {

@@ -73,7 +73,7 @@ function networkOf(random: Random): NetworkOptions {
     const known = bases.get(from) ?? new Map<string, number>();
     if (known.size === 0) bases.set(from, known);
     const baseMs = known.get(to) ?? 0.1 + random.nextFloat() * 1.4;
-    if (!known.has(to)) known.set(to, baseMs);
+    known.getOrInsert(to, baseMs);
     return baseMs;
   };
   return {

@@ -19,13 +19,12 @@ export class IdCalls {
   async perform(client: KvClient, intent: TargetedIntent): Promise<SerialOutcome> {
     if (intent.get !== undefined || intent.isScan === true) return await perform(client, intent);
     const id = intent.id ?? `(generated) ${this.#tallies.size}`;
-    const tally = this.#tallies.get(id) ?? {
+    const tally = this.#tallies.getOrInsert(id, {
       key: intent.partition,
       marked: 0,
       unmarked: 0,
       unknown: 0,
-    };
-    this.#tallies.set(id, tally);
+    });
     tally.unknown += 1;
     const onWritten = (repeated: boolean): void => {
       tally[repeated ? 'marked' : 'unmarked'] += 1;

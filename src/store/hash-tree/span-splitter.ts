@@ -44,10 +44,9 @@ export class SpanSplitter {
    * @throws KvError when the storage fails or the tree stops
    */
   split(slot: SlotId): Promise<SlotState> {
-    const running =
-      this.#running.get(slot) ?? this.#split(slot).finally(() => this.#running.delete(slot));
-    this.#running.set(slot, running);
-    return running;
+    return this.#running.getOrInsertComputed(slot, () =>
+      this.#split(slot).finally(() => this.#running.delete(slot)),
+    );
   }
 
   /** Resolves when all splits in progress have ended. Their callers receive any errors. */

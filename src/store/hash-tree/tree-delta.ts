@@ -46,11 +46,7 @@ export class TreeDelta {
 
   #sumsOf(namespace: number): Map<number, Sum> {
     if (this.#latest?.namespace === namespace) return this.#latest.sums;
-    let sums = this.#namespaces.get(namespace);
-    if (sums === undefined) {
-      sums = new Map<number, Sum>();
-      this.#namespaces.set(namespace, sums);
-    }
+    const sums = this.#namespaces.getOrInsertComputed(namespace, () => new Map<number, Sum>());
     this.#latest = { namespace, sums };
     return sums;
   }

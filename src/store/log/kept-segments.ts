@@ -209,7 +209,7 @@ export class KeptSegments implements LogHistory {
   }
 
   #isWanted(number: number): boolean {
-    return this.#isHistory(number) || [...this.#pending.values()].some((one) => one.has(number));
+    return this.#isHistory(number) || this.#pending.values().some((one) => one.has(number));
   }
 
   /** A restore would stop at the damage. */

@@ -122,14 +122,10 @@ export class DroppedFrames {
   }
 
   #slotsOf(namespace: number): SlotMap {
-    let slots = this.#slots.get(namespace);
-    if (slots === undefined) {
-      slots = new SlotMap([
-        { from: 0, to: SLOT_COUNT, value: Number(this.#note?.slots === 'all') },
-      ]);
-      this.#slots.set(namespace, slots);
-    }
-    return slots;
+    return this.#slots.getOrInsertComputed(
+      namespace,
+      () => new SlotMap([{ from: 0, to: SLOT_COUNT, value: Number(this.#note?.slots === 'all') }]),
+    );
   }
 }
 

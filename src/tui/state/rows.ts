@@ -44,9 +44,7 @@ const rowsByTick = new WeakMap<WatchTick, NodeRows>();
 export function nodeRows(state: State): NodeRows {
   const { tick } = shownFacts(state);
   if (tick === undefined) return NO_ROWS;
-  const rows = rowsByTick.get(tick) ?? rowsOf(tick);
-  rowsByTick.set(tick, rows);
-  return rows;
+  return rowsByTick.getOrInsertComputed(tick, () => rowsOf(tick));
 }
 
 function rowsOf({ status, ring, gossip }: WatchTick): NodeRows {
@@ -130,9 +128,7 @@ export function shownEvents(state: State): readonly EventView[] {
     else latest.set(topic, { untilMs, nodes: new Set([node]) });
     return !isRepeat;
   };
-  const distinct = distinctEvents.get(events) ?? events.filter(isNew);
-  distinctEvents.set(events, distinct);
-  return distinct;
+  return distinctEvents.getOrInsertComputed(events, () => events.filter(isNew));
 }
 
 /** Events of at least the chosen severity, newest first. */

@@ -405,8 +405,10 @@ export class DiskBackupFiles implements BackupFiles {
   ): Promise<Transfer> {
     if (!folder.isDirectory) return transfer;
     const reserveBytes = await this.#reserveOf(folder);
-    const watch = this.#watches.get(place) ?? new DataDiskWatch(this.#parts.diskReserveBytes);
-    this.#watches.set(place, watch);
+    const watch = this.#watches.getOrInsertComputed(
+      place,
+      () => new DataDiskWatch(this.#parts.diskReserveBytes),
+    );
     const full = (freeBytes: number): KvError =>
       new KvError(
         'KV_IO_FAILED',

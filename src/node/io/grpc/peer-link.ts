@@ -131,7 +131,7 @@ export class GrpcPeerLink implements ReplaceableLink {
   }
 
   isTrusted(): boolean {
-    return [...this.#dials.values()].every((dial) => dial.isTrusted());
+    return this.#dials.values().every((dial) => dial.isTrusted());
   }
 
   state(): LinkState {

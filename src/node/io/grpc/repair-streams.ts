@@ -38,7 +38,7 @@ export class RepairStreams {
   }
 
   isBusy(): boolean {
-    return [...this.#streams.values()].some((stream) => stream.isBusy());
+    return this.#streams.values().some((stream) => stream.isBusy());
   }
 
   /** @throws KvError */

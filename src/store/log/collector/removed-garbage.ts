@@ -88,7 +88,7 @@ export class RemovedGarbage {
     const ended = group === undefined && unremovedBytes === 0 ? this.#ended.get(id) : undefined;
     if (ended !== undefined) return ended;
     const { bySegment = NONE, entries = NONE, bytes = 0 } = group ?? {};
-    const recordBytes = [...entries.values()].reduce((left, one) => left - one, bytes);
+    const recordBytes = entries.values().reduce((left, one) => left - one, bytes);
     let { pinnedBytes = 0 } = group ?? {};
     let leftBytes = 0;
     let stayingBytes = 0;
