@@ -1,6 +1,5 @@
 import type { StoredBackup } from '../../host/backup/read-backups.js';
 import { formatDuration } from '../../stdx/duration.js';
-import { formatUtc } from '../../stdx/utc-time.js';
 
 /**
  * Says which moments of the history need a backup, if any do. A scheduled backup serves those from
@@ -22,7 +21,7 @@ export function historyNeed(all: readonly StoredBackup[], id: string): string | 
   const at = scheduled.indexOf(backup);
   const next = scheduled[at + 1];
   if (next !== undefined && next.upToMs <= windowMs) return undefined;
-  const from = formatUtc(Math.max(windowMs, (scheduled[at - 1] ?? backup).upToMs));
-  const to = next === undefined ? 'the next backup' : formatUtc(next.upToMs);
+  const from = new Date(Math.max(windowMs, (scheduled[at - 1] ?? backup).upToMs)).toISOString();
+  const to = next === undefined ? 'the next backup' : new Date(next.upToMs).toISOString();
   return `the history of ${formatDuration(historyMs)} needs backup ${id} to restore the moments from ${from} to ${to}`;
 }

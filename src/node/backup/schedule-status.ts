@@ -6,7 +6,6 @@ import type { NodeReport } from '../../core/views/node-views.js';
 import type { AlertView } from '../../core/views/status-views.js';
 import type { NodeEnv } from '../../env/env.js';
 import { formatElapsed } from '../../stdx/figures.js';
-import { formatUtc } from '../../stdx/utc-time.js';
 
 /** Returns undefined if no backups are scheduled. */
 export function scheduleView(
@@ -50,7 +49,11 @@ export function backupAlerts({ backup }: ClusterMetadata, nowMs: number): readon
 /** Alerts on the moments of the guaranteed history that a node may lack. */
 export function historyAlerts({ name, historyGap }: NodeReport): readonly AlertView[] {
   if (historyGap === undefined) return [];
-  const [from, to] = [historyGap.fromMs, historyGap.toMs].map(formatUtc);
+  const [from, to] = [historyGap.fromMs, historyGap.toMs].map((ms) =>
+    Temporal.Instant.fromEpochMilliseconds(Math.floor(ms)).toString({
+      smallestUnit: 'millisecond',
+    }),
+  );
   const message = `the backups may lack its history from ${from} to ${to}: it gave up log segments, for lack of disk space or because of damage`;
   const hints = [`kv storage show --node ${name}`, 'kv backup status'];
   return [{ severity: 'warn', code: 'KV_BACKUP_HISTORY_GAP', node: name, message, hints }];
