@@ -30,8 +30,8 @@ export const CALLER_ADVICE = {
   useNode: { code: 'KV_USAGE', command: 'use a node, such as -e', program: 'use a node, such as' },
   takeSnapshot: {
     code: 'KV_CHANGES_GAP',
-    command: 'start again with --snapshot',
-    program: 'start again with snapshot: true',
+    command: 'start again with --snapshot and without the cursor',
+    program: 'start again with snapshot: true and without the cursor',
   },
 } as const satisfies Record<string, { code: ErrorCode; command: string; program: string }>;
 

@@ -1,4 +1,5 @@
 import { readFile } from 'node:fs/promises';
+import { CALLER_ADVICE } from '../../core/caller-advice.js';
 import { badUsage, KvError } from '../../core/errors.js';
 import { decodeFeedCursor } from '../../core/feed/feed-cursor.js';
 import type { Stamp } from '../../core/version/version.js';
@@ -84,14 +85,15 @@ export class CursorFile {
     return (this.#saving = this.#saving.then(() => writeAtomically(path, (write) => write(text))));
   }
 
-  /** Adds the way out of a gap to its error. A mirror replaces the advice for other consumers. */
+  /** Puts this consumer's way out of a gap in the place of the node's general advice. */
   explain(error: unknown, advice?: Advice): unknown {
     if (!(error instanceof KvError) || error.code !== 'KV_CHANGES_GAP' || this.#path === undefined)
       return error;
-    const message =
-      advice === undefined
-        ? `${error.message}: move ${this.#path} aside, and fill a new copy, because the old one may hold data that the cluster has lost`
-        : `${error.message.replace(/; [^;]*$/, '')}; ${advice.text}`;
+    const general = CALLER_ADVICE.takeSnapshot.command;
+    const own =
+      advice?.text ??
+      `${general}: move ${this.#path} aside, and fill a new copy, because the old one may hold data that the cluster has lost`;
+    const message = error.message.replace(general, () => own);
     return new KvError(error.code, message, { hints: advice?.hints ?? [], cause: error });
   }
 }

@@ -330,6 +330,6 @@ function namesOf(sources: readonly NoteSource[]): string {
 
 /** Builds the error for a feed that may have missed a change. */
 export function changesGap(why: string): KvError {
-  const message = `the change feed has a gap: ${why}; ${CALLER_ADVICE.takeSnapshot.command} and without the cursor`;
+  const message = `the change feed has a gap: ${why}; ${CALLER_ADVICE.takeSnapshot.command}`;
   return new KvError('KV_CHANGES_GAP', message);
 }
