@@ -1,6 +1,21 @@
+/*
+ * Finds the separator and the header of a table from its first rows.
+ *
+ * The header, for each separator:
+ * 1. Only a title may stand above the header, so a data row that contains a wanted name is never taken.
+ * 2. Of the rows that qualify, the header is the first that has the wanted columns, or else the first.
+ * 3. A narrow row is a title, unless no other row has the wanted columns.
+ *
+ * The separator:
+ * 4. A separator fits if it gives the wanted columns to nearly as many rows as any other does.
+ * 5. Of several that fit, only those that leave the fewest stray quotes count.
+ * 6. If several remain, the user chooses, unless one is a tab and the file is named `.tsv`.
+ * 7. If none fits, the table has one column or lacks a wanted one, and the closest reading is taken:
+ *    one that has the wanted columns, or else the most regular.
+ */
 import { quoted } from '../../stdx/nearest.js';
 import { findColumn } from './columns.js';
-import { CsvSplitter, filledCells, type Dialect } from './csv-splitter.js';
+import { CsvSplitter, filledCells, usedWidth, type Dialect } from './csv-splitter.js';
 import { invalidInput, Undecided } from './file-errors.js';
 import type { Input } from './input.js';
 import { peekRows, type Row } from './rows.js';
@@ -17,8 +32,8 @@ const SAMPLE_CHARACTERS = 64 * 1024;
 const SAMPLE_ROWS_MIN = 3;
 /** The first two rows are read however long they are. A later one of this size ends the sample. */
 const LONG_ROW_BYTES = 1024 * 1024;
-/** A separator is a rival if it fits this share of the rows that the best one fits. */
-const ALTERNATIVE_SHARE = 0.8;
+/** The share of rule 4. */
+const NEARLY = 0.8;
 
 /** What the user has said about a table. The rest is detected. */
 export interface CsvOptions {
@@ -46,10 +61,10 @@ export interface CsvLayout {
   readonly rows: readonly Row[];
   /** The usual number of fields in a row. */
   readonly width: number;
+  /** The share of the rows that have that width. It is 0 for a single column. */
+  readonly regular: number;
   /** The share of the rows that have the wanted columns. */
   readonly fit: number;
-  /** Between 0 and 1 for the regularity of the rows, plus up to 1 for the wanted columns. */
-  readonly score: number;
   /** The number of rows with a quote that the dialect does not explain. */
   readonly strays: number;
 }
@@ -82,7 +97,7 @@ export async function detectLayout(
       layout = await layoutIn(input, { ...dialect, isSpaced: true }, search);
     if (layout !== undefined) layouts.push(layout);
   }
-  const layout = choose(input, layouts, search);
+  const layout = chooseSeparator(input, layouts, search);
   const { separator, isSpaced } = layout.dialect;
   if (isBare && isSpaced && space === undefined)
     throw new Undecided(
@@ -93,28 +108,30 @@ export async function detectLayout(
   return layout;
 }
 
-/** @throws KvError if no layout was found, or if two separators fit */
-function choose(input: Input, layouts: CsvLayout[], search: Search): CsvLayout {
-  const [top] = layouts.sort((a, b) => b.score - a.score || b.width - a.width);
-  if (top === undefined)
+/** Applies rules 4 to 7. @throws KvError if no layout was found, or if two separators fit */
+function chooseSeparator(input: Input, layouts: readonly CsvLayout[], search: Search): CsvLayout {
+  const named = ({ first }: CsvLayout): number => Number(hasColumns(first, search.wanted));
+  const ranked = layouts.toSorted(
+    (a, b) => b.fit - a.fit || named(b) - named(a) || b.regular - a.regular || b.width - a.width,
+  );
+  const [closest] = ranked;
+  if (closest === undefined)
     throw invalidInput(
       `${input.name}, line ${search.firstLine}: no header was found: check its quotes, or pass its line as --header-line`,
     );
-  const fitting = layouts.filter(
-    ({ fit, width }) => width > 1 && fit > 0 && fit >= ALTERNATIVE_SHARE * top.fit,
+  const fitting = ranked.filter(
+    ({ fit, width }) => width > 1 && fit > 0 && fit >= NEARLY * closest.fit,
   );
-  if (fitting[0] !== top) return top;
-  const strays = Math.min(...fitting.map((one) => one.strays));
-  const alternatives = fitting.filter((one) => one.strays === strays);
-  const [best = top, next] = alternatives;
-  const tabs = alternatives.find(({ dialect }) => dialect.separator === '\t');
+  const straysMin = Math.min(...fitting.map(({ strays }) => strays));
+  const remaining = fitting.filter(({ strays }) => strays === straysMin);
+  const tabs = remaining.find(({ dialect }) => dialect.separator === '\t');
   if (tabs !== undefined && ['.tsv', '.tab'].includes(input.extension)) return tabs;
+  const [best = closest, next] = remaining;
   if (next === undefined) return best;
-  const [one, other] = [best, next].map(({ dialect }) =>
-    dialect.separator === '\t' ? 'tab' : quoted(dialect.separator),
-  );
+  const nameOf = ({ dialect }: CsvLayout): string =>
+    dialect.separator === '\t' ? 'tab' : quoted(dialect.separator);
   throw new Undecided(
-    `${input.name}: the separators ${one} and ${other} both fit: choose one with --separator`,
+    `${input.name}: the separators ${nameOf(best)} and ${nameOf(next)} both fit: choose one with --separator`,
     { separator: best.dialect.separator },
   );
 }
@@ -128,21 +145,20 @@ async function layoutIn(
   const isGiven = headerLine !== undefined || columns !== undefined;
   const first = isGiven ? rows[0] : findHeader(rows, wanted);
   if (first === undefined || first.line !== (headerLine ?? first.line)) return undefined;
-  const widths = rows.slice(rows.indexOf(first)).map(({ cells = [] }) => cells.length);
-  const width = commonest(widths);
-  const regular = width > 1 ? widths.filter((one) => one === width).length / rows.length : 0;
-  const found =
+  const widthOf = ({ cells = [] }: Row): number => cells.length;
+  const body = rows.slice(rows.indexOf(first));
+  const width = commonest(body.map(widthOf));
+  const regular = body.filter((row) => width > 1 && widthOf(row) === width).length / rows.length;
+  const fit =
     columns === undefined
-      ? Number(hasColumns(first, wanted))
+      ? Number(hasColumns(first, wanted)) * regular
       : rows.filter((row) => hasWidth(row, columns.length)).length / rows.length;
-  const fit = columns === undefined ? found * regular : found;
-  const score = (widths[0] === 1 ? 0 : regular) + found;
-  return { dialect, first, rows, width, fit, score, strays };
+  return { dialect, first, rows, width, regular, fit, strays };
 }
 
 /** Whether a row has this many fields, apart from empty ones at its end. */
-export function hasWidth({ cells = [] }: Row, width: number): boolean {
-  return cells.length >= width && cells.every((cell, i) => i < width || cell.trim() === '');
+export function hasWidth(row: Row, width: number): boolean {
+  return (row.cells?.length ?? 0) >= width && usedWidth(row) <= width;
 }
 
 function hasColumns({ cells = [] }: Row, wanted: readonly string[]): boolean {
@@ -173,31 +189,21 @@ async function sampleRows(
   return { rows, strays: problem === undefined ? strays : strays + 1 };
 }
 
-/**
- * Only a title may stand above the header: shorter rows, or a block that ends with an empty row.
- * So a data row that happens to contain a wanted name does not become the header.
- */
+/** Applies rules 1 to 3. */
 function findHeader(rows: readonly Row[], wanted: readonly string[]): Row | undefined {
   const filled = rows.map(filledCells);
-  const typical = commonest(filled);
   const width = commonest(filled.filter((count) => count > 1));
-  // pandas and R give the columns of the index no name.
-  const isIndexed = (row: Row): boolean =>
-    row.cells?.[0]?.trim() === '' && hasWidth(row, width) && !hasWidth(row, width - 1);
-  const possible = rows.filter(
-    (row, i) =>
-      filled.slice(0, i).every((count) => count < filled[i]!) ||
-      (isIndexed(row) && filled.slice(0, i).every((count) => count === 1)) ||
-      (filled[i]! <= 2 && row.line > rows[i - 1]!.line + 1),
-  );
-  const isWide = (row: Row): boolean => 2 * filledCells(row) > typical;
-  const named = possible.filter((row) => hasColumns(row, wanted));
-  return (
-    named.find(isWide) ??
-    named.find(isIndexed) ??
-    named[0] ??
-    possible.find((row) => isWide(row) || isIndexed(row))
-  );
+  // pandas and R give the columns of the index no name, but those count too.
+  const namesIn = (row: Row): number =>
+    row.cells?.[0]?.trim() === '' && usedWidth(row) === width ? width : filledCells(row);
+  // The rows of a title are shorter than the header. Above a narrow table, an empty line ends them.
+  const hasOnlyTitleAbove = (row: Row, i: number): boolean =>
+    filled.slice(0, i).every((count) => count < namesIn(row)) ||
+    (filled[i]! <= 2 && row.line > rows[i - 1]!.line + 1);
+  const isWide = (row: Row): boolean => 2 * namesIn(row) > commonest(filled);
+  const qualified = rows.filter(hasOnlyTitleAbove);
+  const named = qualified.filter((row) => hasColumns(row, wanted));
+  return named.find(isWide) ?? named[0] ?? qualified.find(isWide);
 }
 
 /** @throws KvError if a row above the header has the shape of data */

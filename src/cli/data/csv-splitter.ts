@@ -188,3 +188,8 @@ function unclosed(line: number): string {
 export function filledCells({ cells = [] }: Row): number {
   return cells.reduce((count, cell) => (cell.trim() === '' ? count : count + 1), 0);
 }
+
+/** Returns the number of fields up to the last that is not blank. */
+export function usedWidth({ cells = [] }: Pick<Row, 'cells'>): number {
+  return cells.findLastIndex((cell) => cell.trim() !== '') + 1;
+}

@@ -7,7 +7,7 @@ import { converter, DATE, NUMBER, spellingNote, type TypeOptions } from './cell-
 import { findColumn, requireColumn } from './columns.js';
 import { CsvBody, type BodyOptions } from './csv-body.js';
 import { detectLayout, hasWidth } from './csv-layout.js';
-import { CsvSplitter, type Dialect } from './csv-splitter.js';
+import { CsvSplitter, usedWidth, type Dialect } from './csv-splitter.js';
 import { Doubt, invalidInput, RowError } from './file-errors.js';
 import { guardFormula, unguardFormula } from './formula-guard.js';
 import type { Input } from './input.js';
@@ -116,11 +116,6 @@ function replaced(text: string, character: string, by: string): string {
   if (!text.includes(character)) return text;
   const pieces = text.match(/[^]{1,65536}/gu) ?? [];
   return pieces.map((piece) => piece.split(character).join(by)).join('');
-}
-
-/** Returns the number of fields up to the last that is not blank. */
-function usedWidth({ cells = [] }: Pick<Row, 'cells'>): number {
-  return cells.findLastIndex((cell) => cell.trim() !== '') + 1;
 }
 
 /**
