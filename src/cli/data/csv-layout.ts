@@ -206,15 +206,14 @@ function findHeader(rows: readonly Row[], wanted: readonly string[]): Row | unde
   return named.find(isWide) ?? named[0] ?? qualified.find(isWide);
 }
 
-/** @throws KvError if a row above the header has the shape of data */
+/** @throws KvError if a row above the header may be data: it fills most columns, or follows a header */
 function checkRowsAbove(input: Input, { first, rows }: CsvLayout, wanted: readonly string[]): void {
   const above = rows.slice(0, rows.indexOf(first));
   const { cells: titles = [] } = first;
   const ambiguous = above.find(
     (row, i) =>
       (i > 0 && hasColumns(above[i - 1]!, wanted)) ||
-      ((row.cells?.length ?? 0) >= titles.length &&
-        filledCells(row) >= Math.min(2, filledCells(first))),
+      ((row.cells?.length ?? 0) >= titles.length && 2 * filledCells(row) > filledCells(first)),
   );
   if (ambiguous === undefined) return;
   throw new Undecided(

@@ -15,7 +15,9 @@ export interface ExpiryOptions extends Pick<TypeOptions, 'dateOrder'> {
 const COMPACT =
   /^((?:19|2\d|99)\d\d)(0[1-9]|1[0-2])([0-2]\d|3[01])(?:T?([0-2]\d)([0-5]\d)(?:([0-5]\d)(\d{3}|\.\d+)?)?(Z|[+-]\d{4})?)?(?:\.0)?$/;
 const WEEKDAY = /^(?:mon|tue|wed|thu|fri|sat|sun)[a-z]*,? /i;
-const CLOCK = /(?:T|,?\s+)(\d\d?)(:\d\d(?::\d\d(?:\.\d+)?)?)\s*([AP]M)?\s*(.*)$/i;
+const CLOCK = /(?:T|(?:,| at)?\s+)(\d\d?)(:\d\d(?::\d\d(?:[.,]\d+)?)?)\s*([AP]M)?\s*(.*)$/i;
+/** Matches the place of the century in a date that lacks it, such as `31.01.30`. */
+const CENTURY = /(?<=^\d\d?[-/. ]\w{1,9}[-/. ])(?=\d\d$)/;
 const UNIX_TIME_MAX_MS = Date.UTC(2300, 0);
 
 /** The end of the year 9999, in any zone, is a common way to say "never". */
@@ -45,12 +47,18 @@ export function expiryReader(
     sample.some((one) => one !== '') &&
     sample.every((one) => /^(?:20\d{8})?$/.test(one) && (one === '' || isCompactDate(`${one}00`)));
   const dateIn = (text: string): number => {
-    const { day, clock, zone } = split(text);
+    const { day: written, clock, zone } = split(text);
+    const day = written.replace(CENTURY, '20');
+    const subject = (): string => `the expiry ${quoted(text)}`;
     const isDay = DATE.styles.some((order) => DATE.read(day, order) !== undefined);
+    if (isDay && day !== written && dateOrder === undefined)
+      throw new Doubt(
+        `${subject()} has a short year: pass --date-order dmy or mdy if it stands for ${quoted(day)}`,
+        { dateOrder: 'dmy' },
+      );
     const time = `${isDay ? dayOf(day) : day} ${clock ?? '00:00'}`;
     const place = zone === '' ? (timeZone ?? 'UTC') : timeZoneNamed(zone);
     const wallMs = parseTime(`${time}Z`);
-    const subject = (): string => `the expiry ${quoted(text)}`;
     if (wallMs === undefined || place === undefined)
       throw new RowError(`${subject()} is not a Unix time or a time such as 2030-01-31T12:00:00Z`);
     if (zone === '' && timeZone === undefined)
@@ -115,7 +123,7 @@ function split(text: string): { day: string; clock?: string; zone: string } {
   const isHalf = half !== undefined && Number(hours) <= 12;
   return {
     day: time.slice(0, match.index),
-    clock: `${isHalf ? (Number(hours) % 12) + (/p/i.test(half) ? 12 : 0) : Number(hours)}${rest}`,
+    clock: `${isHalf ? (Number(hours) % 12) + (/p/i.test(half) ? 12 : 0) : Number(hours)}${rest.replace(',', '.')}`,
     // JavaScript, Go and Java put the zone's name after its offset.
     zone: zone.replace(/^(?:GMT|UTC)?(Z|[+-][\d:]+)(?: \(.*\)| [A-Z]{3,5}|\[.*\])?$/i, '$1'),
   };

@@ -21,9 +21,10 @@ export async function allRefusals(
     options = withAssumed(options, last.assumed);
     last = await check(options).catch((error: unknown) => error);
     if (!(last instanceof KvError) || messages.has(last.message)) break;
-    // In the wrong encoding, a column that exists may seem to be missing.
-    if (last instanceof Undecided || options.encoding === given.encoding)
-      messages.add(last.message);
+    // An assumed encoding may be wrong. Then the text seems invalid, or its columns seem to be missing.
+    const mayBeEncoding = !(last instanceof Undecided) || last.assumed.encoding !== undefined;
+    if (mayBeEncoding && options.encoding !== given.encoding) break;
+    messages.add(last.message);
   }
   return new KvError(first.code, [...messages].join('\n'), { cause: first });
 }

@@ -43,6 +43,10 @@ describe('detection', () => {
     );
   });
 
+  it.each(['Made,2027-01-08,,\n,,,', 'Item,,Size,'])('skips the padded title %j', async (title) => {
+    expect(await read(`${title}\nsku,name,w,h\n1,pot,2,3\n`, { value: 'name' })).toEqual(['1 pot']);
+  });
+
   it('does not mistake values that are also column names for a header', async () => {
     expect(await read('sku,S,M,L\n1,L,S,M\n', { value: 'S' })).toEqual(['1 L']);
   });

@@ -87,6 +87,17 @@ describe('one refusal names every missing flag', () => {
     expect(await advised(file, '', added)).toEqual(['a x 2041-01-01T00:00']);
   });
 
+  it.each(['23.07.41 09:30', '23-Jul-41 9:30 AM'])('of the short year in %s', async (time) => {
+    const file = `id;v;expires_at\na;x;${time}`;
+    expect(await advised(file, '--key id --value v', TIMES)).toEqual(['a x 2041-07-23T07:30']);
+  });
+
+  it('but no fault of an encoding that it has only assumed', async () => {
+    await expect(imported(Buffer.from('id,v\na,\0b\n\n'), '--key id')).rejects.toThrow(
+      /^.*zero bytes.*$/,
+    );
+  });
+
   it('and a misspelt field', async () => {
     const refusal = imported(lines({ id: 1, expires_at: 1 }), '--key id --expiry-column expires_t');
     await expect(refusal).rejects.toThrow('did you mean "expires_at"?');
@@ -191,6 +202,8 @@ describe('a named time zone', () => {
     ['2041-07-15 12:00+00', 'Europe/Berlin', '2041-07-15T12:00'],
     ['2041-10-27T02:30+01:00[Europe/Berlin]', 'UTC', '2041-10-27T01:30'],
     ['2041-07-15 12:00:00 Asia/Kolkata', 'Z', '2041-07-15T06:30'],
+    ['"2041-07-15 12:00:00,123"', '+02:00', '2041-07-15T10:00'],
+    ['"July 15, 2041 at 1:00 PM"', 'UTC', '2041-07-15T13:00'],
     // This day begins at 01:00.
     ['2024-09-08', 'America/Santiago', '2024-09-08T04:00'],
   ])('reads %s in %s', async (time, zone, wanted) => {
