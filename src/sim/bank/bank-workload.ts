@@ -1,5 +1,6 @@
 import type { KvClient } from '../../client/client.js';
 import { expected, KvError } from '../../core/errors.js';
+import { isAvailable } from '../../core/features.js';
 import { LIMITS } from '../../core/limits.js';
 import { STATE_KEYS, STATE_KIND } from '../../core/serial/state-format.js';
 import type { Random } from '../../env/random.js';
@@ -20,11 +21,19 @@ import {
   type Reading,
   type Transfer,
 } from './check-books.js';
-import { BY_CONDITION, BY_FUNCTION, type Paid, type Payment } from './payments.js';
+import {
+  bookingOf,
+  BY_CONDITION,
+  BY_FUNCTION,
+  REVERSED,
+  type Paid,
+  type Payment,
+} from './payments.js';
 import { Restores } from './restores.js';
 import { snapshotOf, SpreadGroups } from './spread-groups.js';
 
 const SERIAL = { namespace: NAMESPACE };
+const PAYMENTS = [BY_CONDITION, REVERSED, BY_FUNCTION];
 const SETTLE_MS = 6 * LIMITS.clientTotalMs;
 const POLL_MS = 500;
 const FINAL_ATTEMPTS = 5;
@@ -34,6 +43,8 @@ const FINAL_PAUSE_MS = 3_000;
 interface Order {
   readonly transfer: Transfer;
   readonly payment: Payment;
+  /** The keys of another transfer with the same id. */
+  readonly earlier?: CallKeys['earlier'];
 }
 
 /** Transactions across partitions: the serial workload on spread groups, and transfers with audits and restores. */
@@ -146,7 +157,9 @@ export class BankWorkload implements ModeWorkload {
     if (share < 0.05) await this.#auditByFunction(caller);
     else if (share < 0.1) await this.#auditBySnapshot(random);
     else if (share < 0.25) await this.#readBalance(caller, pick(ACCOUNTS, random));
-    else await this.#transfer(caller, random);
+    else if (share < 0.75 || !keepsIds(this.#parts)) await this.#transfer(caller, random);
+    else if (share < 0.9 || !this.#hasNamespaceIds()) await this.#transferTwice(caller, random);
+    else await this.#book(caller, random);
   }
 
   /** Makes a call of the library, and has it judged by the keys that it uses. */
@@ -225,19 +238,56 @@ export class BankWorkload implements ModeWorkload {
   }
 
   async #transfer(caller: ModeClient, random: Random): Promise<void> {
-    const hasId = random.nextFloat() < 0.2 && keepsIds(this.#parts);
-    const transfer = this.#chooseTransfer(random, hasId ? this.#newId() : undefined);
-    const payment = random.nextFloat() < 0.3 ? BY_FUNCTION : BY_CONDITION;
-    const callers = hasId ? [caller, pick(this.#clients, random)] : [caller];
-    const ends = await Promise.all(callers.map((one) => this.#pay(one, { transfer, payment })));
-    transfer.outcome = outcomeOf(ends);
+    const transfer = this.#chooseTransfer(random, undefined);
+    const end = await this.#pay(caller, { transfer, payment: pick(PAYMENTS, random) });
+    transfer.outcome = outcomeOf([end]);
   }
 
-  async #pay(caller: ModeClient, { transfer, payment }: Order): Promise<Paid | KvError> {
-    const call = { kind: payment.kind, ...payment.keysOf(transfer) };
+  /** A second client repeats an id, at once or afterwards, in its own way and sometimes with other keys. */
+  async #transferTwice(caller: ModeClient, random: Random): Promise<void> {
+    const id = this.#newId();
+    const first = this.#chooseTransfer(random, id);
+    const isAnyWay = this.#hasNamespaceIds();
+    const payments = isAnyWay ? PAYMENTS : [pick(PAYMENTS, random)];
+    const second = isAnyWay && random.nextFloat() < 0.3 ? this.#chooseTransfer(random, id) : first;
+    const orderOf = (transfer: Transfer, { from, to }: Transfer): Order => ({
+      transfer,
+      payment: pick(payments, random),
+      earlier: [from, to],
+    });
+    const paying = this.#pay(caller, orderOf(first, second));
+    if (random.nextFloat() < 0.5) await paying;
+    const repeat = this.#pay(pick(this.#clients, random), orderOf(second, first));
+    const ends = await Promise.all([paying, repeat]);
+    if (second === first) first.outcome = outcomeOf(ends);
+    else
+      for (const [at, transfer] of [first, second].entries())
+        transfer.outcome = ends[at] === 'repeated' ? 'not_applied' : outcomeOf([ends[at]!]);
+  }
+
+  /** Two clients race for a seat, which is then freed, so that a late copy of the loser's commit could apply. */
+  async #book(caller: ModeClient, random: Random): Promise<void> {
+    const seat = `seat-${this.#transfers.length}`;
+    const book = async (one: ModeClient): Promise<void> => {
+      const terms = { from: MERCHANT, to: MERCHANT, amount: 0, id: this.#newId() };
+      const transfer = this.#open(pick([seat, `${seat}-ticket`], random), terms);
+      transfer.outcome = outcomeOf([await this.#pay(one, { transfer, payment: bookingOf(seat) })]);
+    };
+    await Promise.all([book(caller), book(pick(this.#clients, random))]);
+    const release = { kind: 'delete of a seat', writes: [seat] };
+    await this.#call(caller, release, () => caller.client.delete(seat, SERIAL));
+  }
+
+  async #pay(caller: ModeClient, { transfer, payment, earlier }: Order): Promise<Paid | KvError> {
+    const call = { kind: payment.kind, earlier, ...payment.keysOf(transfer) };
     const end = await this.#call(caller, call, () => payment.pay(caller.client, transfer));
     if (end === 'applied') transfer.appliedMs ??= this.#nowMs();
     return end;
+  }
+
+  /** Until an upgrade is finished, an id holds only for exact repeats, and stops no late commit. */
+  #hasNamespaceIds(): boolean {
+    return isAvailable(this.#parts.world.cluster.settings, 'namespaceIds');
   }
 
   #newId(): string {

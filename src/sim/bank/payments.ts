@@ -21,6 +21,11 @@ export const BY_CONDITION: Payment = {
   pay: (client, transfer) => transact(client, transfer, writesOf(transfer)),
 };
 
+export const REVERSED: Payment = {
+  ...BY_CONDITION,
+  pay: (client, transfer) => transact(client, transfer, writesOf(transfer).toReversed()),
+};
+
 export const BY_FUNCTION: Payment = {
   kind: 'transfer by transaction()',
   keysOf,
@@ -39,6 +44,26 @@ export const BY_FUNCTION: Payment = {
     return paid ?? 'repeated';
   },
 };
+
+/** Takes a seat if it is free, and adds only to the transfer's marker. */
+export function bookingOf(seat: string): Payment {
+  return {
+    kind: 'booking',
+    keysOf: ({ marker, id }) => ({ writes: [seat, marker], id }),
+    async pay(client, { marker, id }) {
+      const paid = await client.transaction(
+        async (t): Promise<Paid> => {
+          if ((await t.get(seat)).found) return 'refused';
+          t.put(seat, marker);
+          t.add(marker, 1);
+          return 'applied';
+        },
+        { id, namespace: NAMESPACE },
+      );
+      return paid ?? 'repeated';
+    },
+  };
+}
 
 function keysOf({ marker, from, to, id }: Transfer): CallKeys {
   return { writes: [from, to, marker], id };

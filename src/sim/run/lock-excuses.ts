@@ -8,6 +8,8 @@ import { SAMPLE_MS, type MachineStates } from './machine-states.js';
 const RELEASE_MS = 1_000;
 /** Owners free the locks that are left, once they have had all quorums for this long. */
 const UPKEEP_MS = 2 * SERIAL_LIMITS.openMs;
+/** Until then, a coordinator may not know that a quorum is gone. */
+const DETECTION_MS = 1_000;
 /** The errors of a call that has waited for locks. */
 const WAITED = ['KV_CONTENDED', 'KV_READ_TIMEOUT', 'KV_WRITE_TIMEOUT'];
 
@@ -49,13 +51,13 @@ export class LockExcuses {
 
   /**
    * Finds the transactions that a fault may have stopped in mid-flight, while they held a key of
-   * `waiter`. For each, it returns the keys of both, because any may be the decider's.
+   * `waiter` for a write. For each, it returns the keys of both, because any may be the decider's.
    */
   strandedNeeds(waiter: TimedOperation): readonly (readonly string[])[] {
     const { needs = [] } = waiter;
     return this.#holders
       .filter(({ operation }) => operation !== waiter && operation.startMs < waiter.endMs)
-      .filter(({ operation }) => usesAny(waiter, operation.needs))
+      .filter(({ operation }) => usesAny(waiter, operation.locks))
       .filter((holder) => this.#mayBeStranded(holder) && !this.#isFreed(holder, waiter.startMs))
       .map(({ operation }) => [...needs, ...(operation.needs ?? [])]);
   }
@@ -64,7 +66,10 @@ export class LockExcuses {
     const { startMs, endMs } = operation;
     const during = new Set(this.#states.between(startMs, endMs + RELEASE_MS));
     const isCalm = during.size === 1 && [...during].every(({ excuse }) => excuse === undefined);
-    return hasFailed || !isCalm;
+    if (isCalm && !hasFailed) return false;
+    // A transaction that never had its quorums must lock nothing.
+    const since = new Set(this.#states.between(startMs - DETECTION_MS, endMs));
+    return ![...since].every((sample) => this.#states.isOutOfReach(operation, sample));
   }
 
   #isFreed({ operation }: Holder, byMs: number): boolean {

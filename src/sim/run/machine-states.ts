@@ -99,6 +99,18 @@ export class MachineStates {
     });
   }
 
+  /** Whether no node can have reached all quorums of the operation, even through other nodes. */
+  isOutOfReach(operation: EndedOperation, { view, alive, faults }: Sample): boolean {
+    const groups = this.#groupsOf(operation, view);
+    const cuts = faults.filter((one) => one.kind === 'partition' && one.direction === 'both');
+    return !alive.some((first) => {
+      const connected = new Set([first]);
+      for (const one of connected)
+        for (const name of alive) if (this.#areLinked(one, name, cuts)) connected.add(name);
+      return hasQuorums([...connected], groups);
+    });
+  }
+
   #groupsOf(operation: EndedOperation, view: ClusterView | undefined): readonly LevelGroup[] {
     const { client, namespace, needs = [operation.key] } = operation;
     const level = levelOf(operation);

@@ -153,6 +153,8 @@ it('judges a call by its own keys, unless a transaction in mid-flight has locked
     [[{ ...holder, second: 5, tookMs: 10, result: [] }, read], 'violation'],
     [[{ ...holder, writes: [healthy, other] }, read], 'violation'],
     [[{ ...holder, writes: [other, lost] }, read], 'violation'],
+    [[{ ...holder, reads: [healthy], writes: [lost] }, read], 'violation'],
+    [[{ ...holder, second: 12 }, read], 'violation'],
   ] as const;
   const freed = { lines: `${cut(10, 5)}\n${cut(28, 20)}`, calls: [holder, read] };
   const cases = [...rows.map(([calls]) => ({ lines: cut(10, 40), calls })), freed];
