@@ -6,6 +6,7 @@ import { ProgressLine } from '../cli/data/progress-line.js';
 import { chooseEndpoints, respondingAddress } from '../cli/endpoints.js';
 import { flagWords } from '../cli/errors/advice.js';
 import { EXIT } from '../cli/errors/exit-codes.js';
+import { copyIds } from '../cli/feed/copy-ids.js';
 import { CursorFile, type Advice } from '../cli/feed/cursor-file.js';
 import { FEED_FLAGS, feedOptions } from '../cli/feed/feed-flags.js';
 import type { MirrorPair } from '../cli/feed/loop-guard.js';
@@ -21,6 +22,7 @@ import { LiveText } from '../cli/output/live-text.js';
 import { cleanText } from '../cli/output/show-key.js';
 import { chooseDestination } from '../cli/security/destination.js';
 import type { KvClient } from '../client/client.js';
+import { systemEnv } from '../client/grpc/system-env.js';
 import { badUsage } from '../core/errors.js';
 import { SystemClock } from '../host/system-clock.js';
 import { formatDuration } from '../stdx/duration.js';
@@ -35,7 +37,7 @@ export default class Mirror extends ClientCommand {
   static override readonly summary = 'keep a copy of a namespace in another cluster';
   static override readonly description = `Copies every key, and then applies the change feed, with deletions and expiries. The source needs its feed on, and the target namespace must exist. It should be empty, and have no other writers.
 
-The cursor file is saved only after the target has stored the changes before it. After a crash, run the same command to resume. Without --follow, the command ends once it has copied every write that was acknowledged before it began.
+The cursor file is saved only after the target has stored the changes before it. After a crash, run the same command to resume. Without --follow, the command ends once it has copied every write that was acknowledged before it began. Between serial namespaces, it then copies the ids of the writes, so that a retry does not apply again in the target. So does a mend. Storing ids needs the admin role.
 
 --verify compares the keys, values and expiries of both sides, changes nothing, and exits with 5 if they differ. --mend also corrects the target, and deletes its keys that the source lacks. With --cursor-file, it then mirrors from a new cursor: use that after a gap, or to change the number of workers. If the source did not make the copy, or was restored since, the target may hold the only copy of some keys: the command then asks before it deletes or overwrites them.
 
@@ -80,6 +82,7 @@ Before --mend, or the first copy, overwrites or deletes a value, it saves it in 
       helpValue: 'NAME',
       summary: "confirm a loss without a prompt by giving the target namespace's name",
     }),
+    'no-ids': Flags.boolean({ summary: 'do not copy the ids of serial writes' }),
     'no-input': Flags.boolean({ summary: 'never prompt' }),
     'apply-default-ttl': Flags.boolean({
       summary: "give keys without an expiry the target's default TTL",
@@ -261,12 +264,20 @@ Before --mend, or the first copy, overwrites or deletes a value, it saves it in 
     const beganMs = performance.now();
     if (mend) await this.#claim(flags, pair, 'none');
     const report = await this.#verify(pair, mend);
+    const copiedIds = mend ? await this.#copyIds(flags, pair) : undefined;
     const unsure = report.unsettled > 0 ? EXIT.unverified : EXIT.done;
     await this.#printEnd(
-      { ...resultOf(pair, beganMs), ...verifyItem(report, mend) },
+      { ...resultOf(pair, beganMs), ...verifyItem(report, mend), copiedIds },
       renderVerify(report, pair, mend),
       !mend && wrongKeys(report) > 0 ? EXIT.damaged : unsure,
     );
+  }
+
+  async #copyIds(flags: MirrorFlags, pair: MirrorPair): Promise<boolean> {
+    if (flags['no-ids'] || flags.follow) return false;
+    const hasCopied = await copyIds(pair, systemEnv().random);
+    if (hasCopied) await this.note('copied the ids of serial writes');
+    return hasCopied;
   }
 
   async #verify(pair: MirrorPair, mends: boolean): Promise<VerifyReport> {
@@ -311,7 +322,9 @@ Before --mend, or the first copy, overwrites or deletes a value, it saves it in 
       },
     );
     await cursorFile.save();
-    const result = { ...resultOf(pair, beganMs), changes, ...(report && verifyItem(report, true)) };
+    const copiedIds = await this.#copyIds(flags, pair);
+    const counts = { changes, copiedIds, ...(report && verifyItem(report, true)) };
+    const result = { ...resultOf(pair, beganMs), ...counts };
     const mended = report ? `mended ${countOf(wrongKeys(report), 'key')} and ` : '';
     const text = `${mended}copied ${countOf(changes, 'change')} to ${title} from ${pair.source.title} in ${formatDuration(result.tookMs)}\n`;
     await this.#printEnd(result, text);

@@ -174,8 +174,8 @@ export const ERRORS = {
   ),
   KV_BACKUP_HELD: row(
     [6, 'FAILED_PRECONDITION', false],
-    'An unfinished restore needs the backup.',
-    'Finish that restore first. If the backup is gone, restore another one under new names, and only then drop the unfinished namespaces.',
+    "An unfinished restore, or the schedule's history, needs the backup.",
+    'Finish that restore first, or let retention delete the backup. If a restore has lost its backup, restore another one under new names, and only then drop the unfinished namespaces.',
   ),
   KV_NOT_CONFIRMED: row(
     [7, 'FAILED_PRECONDITION', false],

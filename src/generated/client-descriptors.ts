@@ -3706,6 +3706,23 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
           ],
         },
         {"name":"LoadRecordsResponse"},
+        {
+          name: "ListIdsRequest",
+          field: [
+            {"name":"namespace","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"namespace"},
+            {"name":"from_slot","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"fromSlot"},
+            {"name":"to_slot","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"toSlot"},
+            {"name":"after","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","jsonName":"after"},
+          ],
+        },
+        {
+          name: "ListIdsResponse",
+          field: [
+            {"name":"ids","number":1,"label":"LABEL_REPEATED","type":"TYPE_BYTES","jsonName":"ids"},
+            {"name":"from_slot","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"fromSlot"},
+            {"name":"after","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","jsonName":"after"},
+          ],
+        },
       ],
       service: [
         {
@@ -3714,6 +3731,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"MarkRestore","inputType":".kv.v1.MarkRestoreRequest","outputType":".kv.v1.MarkRestoreResponse"},
             {"name":"ChangeRestore","inputType":".kv.v1.ChangeRestoreRequest","outputType":".kv.v1.ChangeRestoreResponse"},
             {"name":"LoadRecords","inputType":".kv.v1.LoadRecordsRequest","outputType":".kv.v1.LoadRecordsResponse"},
+            {"name":"ListIds","inputType":".kv.v1.ListIdsRequest","outputType":".kv.v1.ListIdsResponse"},
           ],
         },
       ],

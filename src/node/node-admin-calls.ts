@@ -59,6 +59,7 @@ export function nodeAdminCalls(on: OnNode, clock: Clock): NodeAdminCalls {
       mark: (mark, ms) => on(ms, ({ restore }) => restore.mark(mark, ms)),
       change: (change, ms, by) => on(ms, ({ restore }) => restore.change(change, ms, by)),
       load: (batch, ms) => on(ms, ({ restore }) => restore.load(batch, ms)),
+      listIds: (query, ms) => on(ms, ({ restore }) => restore.listIds(query, ms)),
     },
     tick: (afterEvent, ms, complete) =>
       on(ms, async ({ admin, events }) => {

@@ -18,5 +18,9 @@ export function grpcRestoreCalls(caller: Pick<Connection, 'unary'>): RestoreCall
       const request = { ...batch, ids: batch.ids ?? [], version: versionToBytes(batch.version) };
       await caller.unary(LOAD_METHOD, request, timeoutMs);
     },
+    listIds: async (query, timeoutMs) => {
+      const { RestoreService } = await import('../generated/kv/v1/restore.js');
+      return await caller.unary(RestoreService.listIds, query, timeoutMs);
+    },
   };
 }

@@ -56,10 +56,27 @@ export interface LoadBatch {
   readonly epoch?: number | undefined;
 }
 
-/** The calls that `kv restore` makes. Any node serves them, and all are safe to repeat. */
+/** Asks for the ids of a serial namespace in some slots of the ring. */
+export interface IdsQuery {
+  readonly namespace: string;
+  readonly fromSlot: number;
+  /** Exclusive. */
+  readonly toSlot: number;
+  /** From the previous page; empty for the first. */
+  readonly after: Uint8Array;
+}
+
+/** Some ids, and where the next page begins. The last page has reached `toSlot`. */
+export interface IdsPage extends Pick<IdsQuery, 'fromSlot' | 'after'> {
+  /** Each is an encoded `RestoredId`. */
+  readonly ids: readonly Uint8Array[];
+}
+
+/** The calls that `kv restore` and `kv mirror` make. Any node serves them, and all are safe to repeat. */
 export interface RestoreCalls {
   /** Returns a fresh timestamp from the node's clock. */
   mark(mark: RestoreMark, timeoutMs: number): Promise<Stamp>;
   change(change: RestoreChange, timeoutMs: number, by?: Requester): Promise<RestoreChanged>;
   load(batch: LoadBatch, timeoutMs: number): Promise<void>;
+  listIds(query: IdsQuery, timeoutMs: number): Promise<IdsPage>;
 }

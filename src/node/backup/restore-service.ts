@@ -2,6 +2,8 @@ import { isBackupId } from '../../core/backup/manifest.js';
 import {
   LOAD_RECORDS_MAX,
   SIBLING_BITS,
+  type IdsPage,
+  type IdsQuery,
   type LoadBatch,
   type LoadedRecord,
   type RestoreCalls,
@@ -24,6 +26,7 @@ import type {
   Namespace,
 } from '../../core/metadata/cluster-metadata.js';
 import { awaitingNodes } from '../../core/metadata/initial-nodes.js';
+import { DEFAULT_NAMESPACE } from '../../core/metadata/namespaces.js';
 import { majority } from '../../core/metadata/voters.js';
 import { BUDGET } from '../../core/pace-limits.js';
 import { forgottenAgeAt, graceAgeAt } from '../../core/repair/forgotten-age.js';
@@ -49,6 +52,7 @@ import { countOf } from '../../stdx/wording.js';
 import type { Coordinator } from '../coordinator/coordinator.js';
 import { notJoined } from '../joined-view.js';
 import type { ContextParts } from '../services.js';
+import { listIds, type ListingParts } from './listed-ids.js';
 import { decideRestore, restoredNamespace } from './restore-changes.js';
 import { RestoreWorkers } from './restore-workers.js';
 import { writeRestoredIds } from './restored-ids.js';
@@ -60,6 +64,7 @@ interface RestoreParts
     RestoredRunsParts {
   readonly coordinator: Pick<Coordinator, 'context' | 'admitRestored' | 'restore'>;
   readonly hlc: HlcService;
+  readonly handover: ListingParts['handover'];
 }
 
 const STEPS = new Map([
@@ -146,7 +151,7 @@ export class RestoreService implements RestoreCalls {
     const namespace = restoredNamespace(this.#metadata(), namespaceId);
     if (batch.epoch !== undefined && namespace.restore?.version !== formatVersion(version))
       throw restoreCancelled();
-    if (unfinishedRestore(namespace)?.version !== formatVersion(version))
+    if (records.length > 0 && unfinishedRestore(namespace)?.version !== formatVersion(version))
       this.#checkAge(version, [namespace]);
     const startMs = clock.monotonicMs();
     await coordinator.admitRestored({ namespace, values: records }, remainingMs, () =>
@@ -161,6 +166,15 @@ export class RestoreService implements RestoreCalls {
     // The rest of a longer time is the wait for other replicas.
     meter.worked('restore', Math.max(startMs, clock.monotonicMs() - BUDGET.debtMs));
     this.#loaded.inc(records.length);
+  }
+
+  async listIds(query: IdsQuery, remainingMs: number): Promise<IdsPage> {
+    const { coordinator, handover, readiness } = this.#parts;
+    const refusal = readiness.refusesClients();
+    if (refusal !== undefined) throw refusal;
+    const namespace = query.namespace || DEFAULT_NAMESPACE.name;
+    const parts = { context: coordinator.context, handover };
+    return await listIds(parts, { ...query, namespace }, remainingMs / 4);
   }
 
   async #catchUp(epoch: number, remainingMs: number): Promise<void> {

@@ -1,6 +1,5 @@
 import { decodeRestoredId } from '../../core/backup/restored-id.js';
-import { badUsage, KvError } from '../../core/errors.js';
-import type { DataReply } from '../../core/messages.js';
+import { badUsage } from '../../core/errors.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { tokenOf } from '../../core/ring/token.js';
 import type { KeyValue } from '../../core/serial/serial-messages.js';
@@ -8,21 +7,19 @@ import { encodeReceipt, STATE_KIND, stateKey } from '../../core/serial/state-for
 import { isStorableKey, encodeDataKey } from '../../core/version/data-key.js';
 import type { OperationContext } from '../routing/operation-context.js';
 import { isUserId } from '../serial/receipts.js';
-import { noteOf } from '../serial/round.js';
 import { votersOf } from '../serial/voters.js';
-
-const NO_KEY = new Uint8Array(0);
+import { OwnerCalls } from './owner-calls.js';
 
 /**
  * Stores the receipts of users' ids on their owners, as a handover does. Every ballot reads a quorum,
  * so that needs no decision. A newer receipt of the same id stays. @throws KvError
  */
 export async function writeRestoredIds(
-  { plans: currentPlans, router }: OperationContext,
+  context: OperationContext,
   { namespace, ids }: { readonly namespace: Namespace; readonly ids: readonly Uint8Array[] },
   remainingMs: number,
 ): Promise<void> {
-  const plans = currentPlans();
+  const plans = context.plans();
   const shares = new Map<NodeId, KeyValue[]>();
   const quorums = ids.map((bytes) => {
     const { address, entry } = entryOf(namespace, bytes);
@@ -31,34 +28,11 @@ export async function writeRestoredIds(
       if (shares.get(nodeId)?.push(entry) === undefined) shares.set(nodeId, [entry]);
     return voters;
   });
-  const epoch = plans?.view.metadata.epoch ?? 0;
-  const failures = new Map<NodeId, string>();
+  const calls = new OwnerCalls(context, namespace, remainingMs);
   await Promise.all(
-    [...shares].map(async ([nodeId, entries]) => {
-      const body = { kind: 'adopt', entries } as const;
-      const request = {
-        kind: 'serial',
-        epoch,
-        namespace: namespace.id,
-        key: NO_KEY,
-        body,
-      } as const;
-      const reply =
-        router.livenessOf(nodeId).state === 'down'
-          ? undefined
-          : await new Promise<DataReply>((done) =>
-              router.send(nodeId, { request, remainingMs }, done),
-            );
-      if (reply?.kind !== 'serial')
-        failures.set(nodeId, `${router.nameOf(nodeId)}: ${reply ? noteOf(reply) : 'down'}`);
-    }),
+    [...shares].map(([nodeId, entries]) => calls.send(nodeId, { kind: 'adopt', entries }, 'done')),
   );
-  for (const { plan, isQuorum } of quorums)
-    if (!isQuorum((replica) => !failures.has(plan.replicas[replica]!.nodeId))) {
-      const notes = plan.replicas.flatMap(({ nodeId }) => failures.get(nodeId) ?? []);
-      const message = `no quorum has stored the ids of ${namespace.name} (${notes.join('; ')})`;
-      throw new KvError('KV_UNAVAILABLE', message);
-    }
+  for (const voters of quorums) calls.requireQuorum(voters, 'stored');
 }
 
 function entryOf({ id: namespace, mode }: Namespace, bytes: Uint8Array) {

@@ -85,6 +85,7 @@ export function wireData(node: NodeContext, opened: OpenedNode, parts: DataParts
     hlc,
     coordinator,
     hints,
+    handover: serial.handover,
     lateUntilMs: new Map(),
     partnerOf: (nodeId, namespace) => late.services.repair.repairs.partnerOf(nodeId, namespace),
   });

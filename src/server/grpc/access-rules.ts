@@ -51,6 +51,7 @@ export const ACCESS_RULES: ReadonlyMap<string, Rule> = new Map<string, Rule>([
     markRestore: 'administer',
     changeRestore: 'administer',
     loadRecords: 'administer',
+    listIds: ({ namespace }) => reading(namespace),
   }),
   ...rulesOf(UsersService, {
     whoAmI: 'view-cluster',

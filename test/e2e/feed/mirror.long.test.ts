@@ -203,3 +203,13 @@ it('prints what Redis clients change, and exits with 65 at a gap', async () => {
     stderr: expect.stringMatching(/turned off[^]*redis\.cursor/) as string,
   });
 });
+
+it('a payment does not apply again after a move to another cluster', async () => {
+  await kv('namespace create bank --mode serial --changes 24h');
+  await kv('namespace create bank --mode serial', other);
+  const pay = 'txn -n bank --id payment --add ada=-5 --add bob=5';
+  await kv(pay);
+  await kv(`mirror -n bank --to ${other} --cursor-file bank.cursor`);
+  await kv(pay, other);
+  expect(await kv('get -n bank bob', other)).toBe('5');
+});

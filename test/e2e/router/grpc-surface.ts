@@ -57,7 +57,7 @@ const EMPTY_REQUESTS: readonly (readonly [method: string, node: string, router?:
   ['Users/ChangeUser', 'KV_FORBIDDEN', ONLY_NODES],
   ['Logins/CheckLogin', 'KV_FORBIDDEN', ABSENT],
   ['Logins/RecheckLogins', 'OK', ABSENT],
-  ...['MarkRestore', 'ChangeRestore', 'LoadRecords'].map(
+  ...['MarkRestore', 'ChangeRestore', 'LoadRecords', 'ListIds'].map(
     (name) => [`Restore/${name}`, 'KV_USAGE'] as const,
   ),
 ];

@@ -53,10 +53,12 @@ const ALTERATIONS: readonly (readonly [allowed: readonly string[], fields: objec
 
 const ROWS: readonly Row[] = [
   ['Kv/Session', [...USERS, 'router']],
-  ...['Kv/Get', 'Kv/Exists', 'Kv/Scan', 'Kv/Changes', 'Admin/Owners'].flatMap((method): Row[] => [
-    [method, READERS],
-    [method, ORDERS_READERS, ORDERS],
-  ]),
+  ...['Kv/Get', 'Kv/Exists', 'Kv/Scan', 'Kv/Changes', 'Admin/Owners', 'Restore/ListIds'].flatMap(
+    (method): Row[] => [
+      [method, READERS],
+      [method, ORDERS_READERS, ORDERS],
+    ],
+  ),
   ...['Kv/Put', 'Kv/Delete', 'Kv/Transact'].flatMap((method): Row[] => [
     [method, WRITERS, { transaction: {} }],
     [method, ORDERS_WRITERS, { transaction: {}, ...ORDERS }],

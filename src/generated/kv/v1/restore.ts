@@ -99,6 +99,23 @@ export interface LoadedRecord {
 export interface LoadRecordsResponse {
 }
 
+export interface ListIdsRequest {
+  readonly namespace: string;
+  /** The slots of the ring to list. A slot has 4,096 tokens, and `to_slot` is exclusive. */
+  readonly fromSlot: number;
+  readonly toSlot: number;
+  /** From the previous page; empty for the first. */
+  readonly after: Uint8Array;
+}
+
+export interface ListIdsResponse {
+  /** As LoadRecords takes them. A page may be empty. */
+  readonly ids: readonly Uint8Array[];
+  /** Where the next page begins. The listing is complete once `from_slot` has reached `to_slot`. */
+  readonly fromSlot: number;
+  readonly after: Uint8Array;
+}
+
 function createBaseMarkRestoreRequest(): MarkRestoreRequest {
   return { step: "", backup: "", namespaces: [] };
 }
@@ -737,6 +754,153 @@ export const LoadRecordsResponse: MessageFns<LoadRecordsResponse> = {
   },
 };
 
+function createBaseListIdsRequest(): ListIdsRequest {
+  return { namespace: "", fromSlot: 0, toSlot: 0, after: new Uint8Array(0) };
+}
+
+export const ListIdsRequest: MessageFns<ListIdsRequest> = {
+  encode(message: ListIdsRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.namespace !== "") {
+      writer.uint32(10).string(message.namespace);
+    }
+    if (message.fromSlot !== 0) {
+      writer.uint32(16).uint32(message.fromSlot);
+    }
+    if (message.toSlot !== 0) {
+      writer.uint32(24).uint32(message.toSlot);
+    }
+    if (message.after.length !== 0) {
+      writer.uint32(34).bytes(message.after);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ListIdsRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseListIdsRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespace = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.fromSlot = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.toSlot = reader.uint32();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.after = reader.bytes();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseListIdsResponse(): ListIdsResponse {
+  return { ids: [], fromSlot: 0, after: new Uint8Array(0) };
+}
+
+export const ListIdsResponse: MessageFns<ListIdsResponse> = {
+  encode(message: ListIdsResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.ids) {
+      writer.uint32(10).bytes(v!);
+    }
+    if (message.fromSlot !== 0) {
+      writer.uint32(16).uint32(message.fromSlot);
+    }
+    if (message.after.length !== 0) {
+      writer.uint32(26).bytes(message.after);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ListIdsResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseListIdsResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.ids.push(reader.bytes());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.fromSlot = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.after = reader.bytes();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 /**
  * Writes the content of a backup. `kv restore` reads and merges the backup, and any node routes the
  * records to their owners.
@@ -774,6 +938,16 @@ export const RestoreService = {
     responseSerialize: (value: LoadRecordsResponse): Buffer => Buffer.from(LoadRecordsResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): LoadRecordsResponse => LoadRecordsResponse.decode(value),
   },
+  /** Lists a page of the ids of serial writes, which `kv mirror` loads into its target. */
+  listIds: {
+    path: "/kv.v1.Restore/ListIds" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ListIdsRequest): Buffer => Buffer.from(ListIdsRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): ListIdsRequest => ListIdsRequest.decode(value),
+    responseSerialize: (value: ListIdsResponse): Buffer => Buffer.from(ListIdsResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): ListIdsResponse => ListIdsResponse.decode(value),
+  },
 } as const;
 
 export interface RestoreServer extends UntypedServiceImplementation {
@@ -783,6 +957,8 @@ export interface RestoreServer extends UntypedServiceImplementation {
   changeRestore: handleUnaryCall<ChangeRestoreRequest, ChangeRestoreResponse>;
   /** Writes records at a quorum in each data centre. Newer records stay, so a retry is safe. */
   loadRecords: handleUnaryCall<LoadRecordsRequest, LoadRecordsResponse>;
+  /** Lists a page of the ids of serial writes, which `kv mirror` loads into its target. */
+  listIds: handleUnaryCall<ListIdsRequest, ListIdsResponse>;
 }
 
 export interface RestoreClient extends Client {
@@ -833,6 +1009,22 @@ export interface RestoreClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: LoadRecordsResponse) => void,
+  ): ClientUnaryCall;
+  /** Lists a page of the ids of serial writes, which `kv mirror` loads into its target. */
+  listIds(
+    request: ListIdsRequest,
+    callback: (error: ServiceError | null, response: ListIdsResponse) => void,
+  ): ClientUnaryCall;
+  listIds(
+    request: ListIdsRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ListIdsResponse) => void,
+  ): ClientUnaryCall;
+  listIds(
+    request: ListIdsRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ListIdsResponse) => void,
   ): ClientUnaryCall;
 }
 

@@ -16,5 +16,6 @@ export function addRestoreService(env: ClientServiceEnv): void {
       await restore.load({ ...batch, version }, ms);
       return {};
     }),
+    listIds: unary(env, async (query, ms) => await restore.listIds(query, ms)),
   } satisfies RestoreServer);
 }
