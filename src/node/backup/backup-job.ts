@@ -4,7 +4,6 @@ import { coverageProblem } from '../../core/backup/coverage.js';
 import { encodeManifest, type AbsentNode, type BackupSummary } from '../../core/backup/manifest.js';
 import { departureProblem } from '../../core/backup/plan-backups.js';
 import { KvError } from '../../core/errors.js';
-import { isAvailable } from '../../core/features.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { clusterViewOf, type ClusterView } from '../../core/metadata/cluster-view.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
@@ -47,8 +46,6 @@ export interface JobEnv extends ContextParts<'clock' | 'log' | 'events'>, Standi
   readonly metadata: Pick<MetadataService, 'current'>;
   /** Clears the note with which this node would begin the backup again after a restart. */
   readonly forgetStart: (id: string) => Promise<void>;
-  /** Decides the open proposals that these nodes hold in a serial namespace. */
-  readonly settle: (namespace: Namespace, nodeIds: readonly NodeId[]) => Promise<void>;
 }
 
 export interface JobSpec {
@@ -254,12 +251,11 @@ export class BackupJob {
     const hasHistory = backup?.schedule.historyMs !== undefined;
     const metadata = { ...rest, security, ...(hasHistory && { backup }) };
     this.#view = view;
-    const hasCut = isAvailable(metadata.settings, 'transactions');
-    const isCut = hasCut && this.#namespaces.some(({ mode }) => mode === 'serial');
+    const isCut = this.#namespaces.some(({ mode }) => mode === 'serial');
     await this.#requireEach({ id, step: 'prepare', driver: this.#env.ownId, order: spec, isCut });
     const clocks = [...this.#participants.values()].map(({ reply }) => reply.state?.clockMs ?? 0);
-    const cutMs = hasCut ? Math.max(Math.floor(this.#upToMs), ...clocks) : undefined;
-    await this.#sealAll(metadata.placementEpoch, isCut ? cutMs : undefined);
+    const cutMs = Math.max(Math.floor(this.#upToMs), ...clocks);
+    await this.#sealAll(metadata.placementEpoch, cutMs);
     return {
       id,
       cutMs,
@@ -275,7 +271,7 @@ export class BackupJob {
     };
   }
 
-  async #sealAll(placementEpoch: number, cutMs: number | undefined): Promise<void> {
+  async #sealAll(placementEpoch: number, cutMs: number): Promise<void> {
     const { id } = this;
     const send = (request: PartRequest): Promise<void> => {
       this.#stopped.signal.throwIfAborted();
@@ -283,12 +279,11 @@ export class BackupJob {
     };
     const seal = (round: number): Promise<void> =>
       send({ id, step: 'seal', placementEpoch, round });
-    if (cutMs === undefined) {
-      await this.#settle();
+    const serial = this.#namespaces.filter(({ mode }) => mode === 'serial');
+    if (serial.length === 0) {
       await seal(1);
       return;
     }
-    const serial = this.#namespaces.filter(({ mode }) => mode === 'serial');
     const namespaces = serial.map((one) => ({ id: one.id, name: one.name }));
     await sealAtCut({
       clock: this.#env.clock,
@@ -304,33 +299,6 @@ export class BackupJob {
         this.#checkCoverage();
       },
     });
-  }
-
-  /**
-   * Decides the open proposals of a backup without a cut. An acknowledged serial write may exist only
-   * as votes, which a replica can drop before it seals. Meanwhile the parts are polled, so that they
-   * do not give up their driver.
-   */
-  async #settle(): Promise<void> {
-    const { clock, settle, log } = this.#env;
-    const settled = new AbortController();
-    const renewLeases = async (): Promise<void> => {
-      for (;;) {
-        await pause(clock, POLL_MS.ceiling, settled.signal);
-        if (settled.signal.aborted) return;
-        await this.#forEachNode((one) => this.#send(one, { id: this.id, step: 'poll' }));
-      }
-    };
-    const renewing = renewLeases().catch((error: unknown) => {
-      log.debug('could not poll a part of a backup; its seal will fail too', { error });
-    });
-    try {
-      for (const namespace of this.#namespaces)
-        if (namespace.mode === 'serial') await settle(namespace, [...this.#participants.keys()]);
-    } finally {
-      settled.abort();
-      await renewing;
-    }
   }
 
   /**

@@ -7,7 +7,6 @@ import {
   type Manifest,
 } from '../../core/backup/manifest.js';
 import { badUsage, KvError } from '../../core/errors.js';
-import { isAvailable } from '../../core/features.js';
 import type { ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
 import type { MetadataLog } from '../../core/metadata/metadata-log.js';
 import { userNamespaces } from '../../core/metadata/restart-lease.js';
@@ -320,16 +319,6 @@ export class BackupPart {
       throw badUsage('the log was not sealed for this backup');
     this.#checkNamespaces(summary);
     const { segments, metadata: own } = this.#sealed;
-    // Without a cut, a transaction across partitions could be restored in part.
-    if (
-      summary.cutMs === undefined &&
-      own !== undefined &&
-      isAvailable(own.settings, 'transactions')
-    )
-      throw new KvError(
-        'KV_EPOCH_CHANGED',
-        'the upgrade was finished as the backup began; try again',
-      );
     const { members } = own?.epoch === summary.metadata.epoch ? own : summary.metadata;
     // Compression may have begun after the driver's snapshot. The part must state its format.
     const minFormat = Math.max(summary.metadata.minFormat, own?.minFormat ?? 0);

@@ -2,7 +2,6 @@ import { checkBackupSpec, type BackupSpec } from '../../core/backup/backup-spec.
 import type { BackupResult, BackupCall, BackupJobView } from '../../core/backup/backup-views.js';
 import { checkSchedule, firstDueMs, type BackupSchedule } from '../../core/backup/schedule.js';
 import { KvError } from '../../core/errors.js';
-import { isAvailable, waitsForFinish } from '../../core/features.js';
 import { canonicalJson } from '../../core/metadata/canonical-json.js';
 import type { Member } from '../../core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../core/metadata/cluster-view.js';
@@ -51,7 +50,6 @@ export interface BackupEnv
     Pick<PartServerEnv, 'files' | 'onLogDamage' | 'unfit' | 'persistedHold' | 'metadataLog'>,
     Pick<KeeperEnv, 'history' | 'isWhole'>,
     CutEnv {
-  readonly settle: JobEnv['settle'];
   readonly refusal: SchedulerEnv['refusal'];
   readonly forwarder: Pick<AdminForwarder, 'forward'>;
 }
@@ -172,8 +170,6 @@ export class BackupService {
         // Repeating a command must not start a backup, nor hide that one is overdue.
         if (canonicalJson({ schedule }) === canonicalJson({ schedule: metadata.backup?.schedule }))
           return undefined;
-        if (schedule?.historyMs !== undefined && !isAvailable(metadata.settings, 'history'))
-          throw waitsForFinish('--history');
         for (const name of schedule?.order.namespaces ?? [])
           namespaceNamed(metadata.namespaces, name);
         const nowMs = this.#env.clock.wallMs();

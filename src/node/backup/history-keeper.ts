@@ -1,5 +1,4 @@
 import { historyMarginMs, type HistoryGap, type PartHistory } from '../../core/backup/history.js';
-import { isAvailable } from '../../core/features.js';
 import { canonicalJson } from '../../core/metadata/canonical-json.js';
 import { count, flag, JsonReader, objectOf, orUndefined } from '../../core/metadata/json-reader.js';
 import type { Disk, LogHistory, SealedLog } from '../../env/storage.js';
@@ -64,11 +63,11 @@ export class HistoryKeeper {
     return fromMs <= gap.toMs ? { fromMs, toMs: gap.toMs } : undefined;
   }
 
-  /** Returns undefined while a node that could not read it may be in the cluster. */
+  /** Returns undefined on a node that belongs to no cluster. */
   describe({ segments, wholeSinceMs }: SealedLog): PartHistory | undefined {
     const { clock } = this.#env;
     const metadata = this.#env.metadata.current()?.metadata;
-    if (metadata === undefined || !isAvailable(metadata.settings, 'history')) return undefined;
+    if (metadata === undefined) return undefined;
     const newest = segments.at(-1)?.number ?? 0;
     const run = segments.filter(({ number }, at) => newest - number === segments.length - 1 - at);
     const wholeFrom = newest - run.length + 1;

@@ -1,6 +1,4 @@
 import { badUsage, KvError } from '../../core/errors.js';
-import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
-import { SLOT_COUNT } from '../../core/ring/token.js';
 import { BackupService, type BackupEnv } from '../backup/backup-service.js';
 import { registerScheduleMetrics } from '../backup/schedule-status.js';
 import type { Recovery } from '../repair/recovery.js';
@@ -10,7 +8,7 @@ import type { SerialServices } from './serial-services.js';
 
 interface BackupParts extends Pick<BackupEnv, 'forwarder' | 'metadataLog'> {
   readonly recovery: Pick<Recovery, 'isOver' | 'lostOnlyFrames'>;
-  readonly serial: Pick<SerialServices, 'handover' | 'barrier'>;
+  readonly serial: Pick<SerialServices, 'barrier'>;
 }
 
 /** Builds the backup service. Returns undefined on a node without access to backup directories. */
@@ -46,7 +44,6 @@ export function wireBackup(
       if (waitsFor === undefined) return 'is rewriting a damaged log';
       return `is still moving its data into the record log${waitsFor && ` (waiting for ${waitsFor})`}`;
     },
-    settle: settleForBackup(node, serial),
   });
 }
 
@@ -67,27 +64,4 @@ function clockSkewError({ name, liveness, metadata }: NodeContext): KvError | un
     'KV_CLOCK_SKEW',
     `the clock of ${name} is wrong, so it cannot date a backup: correct it, or use another node`,
   );
-}
-
-/** Finishes open serial proposals as a purge does, for a backup before metadata format 12. */
-function settleForBackup(
-  { metadata, tasks }: NodeContext,
-  serial: BackupParts['serial'],
-): BackupEnv['settle'] {
-  return async (namespace: Namespace, partners: readonly NodeId[]) => {
-    await serial
-      .handover({
-        epoch: metadata.current()?.metadata.epoch ?? 0,
-        namespace: namespace.id,
-        runs: [{ from: 0, to: SLOT_COUNT }],
-        partners,
-        isWhole: false,
-        isTransfer: false,
-        isPurge: true,
-        checkpoint: () => tasks.signal.throwIfAborted(),
-        pause: (delayMs) => tasks.pause(delayMs),
-        pace: () => Promise.resolve(),
-      })
-      .finishOpen([]);
-  };
 }

@@ -8,7 +8,7 @@ import { tokenOf } from '../../../src/core/ring/token.js';
 import type { AlertView } from '../../../src/core/views/status-views.js';
 import { readBackups } from '../../../src/host/backup/read-backups.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
-import { backUp, BackupCluster, SPEC } from '../../support/backup/backup-cluster.js';
+import { backUp } from '../../support/backup/backup-cluster.js';
 import { EVERY_MS, HistoryCluster } from '../../support/backup/history-cluster.js';
 import { addNamespace, nowOf } from '../../support/restore/backup-dir.js';
 
@@ -254,12 +254,4 @@ it('a full disk comes first, and an alert names the gap until it has left the wi
   expect(await cluster.balanceAt(atMs, ['n2'])).toBe(cluster.moments.get(atMs));
   await cluster.scheduler.advance(Date.parse(to) + 3 * EVERY_MS + 1_000 - nowOf(cluster));
   expect(await gapAlerts(cluster)).toEqual([]);
-});
-
-it('a history waits for the end of the upgrade', async () => {
-  const cluster = await BackupCluster.of(1);
-  const schedule = { order: SPEC, everyMs: EVERY_MS, offsetMs: 0, keep: 1, historyMs: HOUR_MS };
-  await expect(cluster.call('n1', { action: 'schedule', schedule })).rejects.toMatchObject({
-    reason: 'unfinished-upgrade',
-  });
 });
