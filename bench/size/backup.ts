@@ -138,7 +138,6 @@ export async function measureMessages(members: number): Promise<Costs> {
     liveness: { stateOf: () => 'up' },
     metadata: { current: () => view },
     forgetStart: () => Promise.resolve(),
-    settle: () => Promise.resolve(),
     call: ({ nodeId }, request) => {
       if (request.step === 'store') stages.set(nodeId, 'storing');
       if (request.step === 'commit') stages.set(nodeId, 'committed');

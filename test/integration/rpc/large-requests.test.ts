@@ -27,7 +27,7 @@ function repeated(bytes: Buffer, count = 200_000): Buffer {
 }
 
 async function send(path: string, request: Buffer): Promise<ServiceError | null> {
-  const restore = { load: async () => undefined, mark: vi.fn(), change: vi.fn() };
+  const restore = { load: async () => undefined, mark: vi.fn(), listIds: vi.fn(), change: vi.fn() };
   const { port, close } = await openClientPort({ admin: { restore } });
   const client = new Client(`127.0.0.1:${port}`, credentials.createInsecure());
   onTestFinished(() => client.close());

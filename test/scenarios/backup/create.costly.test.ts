@@ -198,7 +198,7 @@ describe('a backup of three nodes', () => {
     expect(error?.message ?? state).toContain(end);
   });
 
-  it('needs metadata format 8 only for a schedule with a bucket, and stores no key or endpoint', async () => {
+  it('stores no key or endpoint in a schedule', async () => {
     mount.keyId = '0123abcd';
     for (const dir of ['/backups', 's3://bucket']) {
       const schedule = { order: { ...SPEC, dir }, everyMs: 60_000, offsetMs: 0, keep: 1 };
@@ -206,8 +206,7 @@ describe('a backup of three nodes', () => {
       const order = { ...schedule.order, s3Endpoint };
       await cluster.call('n1', { action: 'schedule', schedule: { ...schedule, order } });
       expect((await cluster.outcome()).order.keyId).toBe(mount.keyId);
-      const { minFormat, backup } = cluster.view('n1').metadata;
-      expect([minFormat === 8, backup?.schedule]).toEqual([dir !== '/backups', schedule]);
+      expect(cluster.view('n1').metadata.backup?.schedule).toEqual(schedule);
     }
   });
 

@@ -126,7 +126,7 @@ describe('kv job', () => {
 
   it('cancels a restore by abandoning it', async () => {
     const change = vi.fn(async () => ({ version: 'v', missing: [], epoch: 9 }));
-    const calls = { change, mark: vi.fn(), load: vi.fn() };
+    const calls = { change, mark: vi.fn(), listIds: vi.fn(), load: vi.fn() };
     const { job } = (await listed())[2]!;
     const nodes = { ...nodesWith(), restore: calls };
     const { stdout } = await runCommand(JobCancel, [job, '--yes'], { nodes });
