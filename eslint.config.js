@@ -223,7 +223,12 @@ const typescript = {
   '@typescript-eslint/no-shadow': ['error', { ignoreTypeValueShadow: true }],
   '@typescript-eslint/no-unused-vars': [
     'error',
-    { argsIgnorePattern: '^_', caughtErrors: 'all', ignoreRestSiblings: true },
+    {
+      argsIgnorePattern: '^_',
+      caughtErrors: 'all',
+      ignoreRestSiblings: true,
+      ignoreUsingDeclarations: true,
+    },
   ],
 };
 

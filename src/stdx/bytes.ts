@@ -90,11 +90,8 @@ export function toHex(bytes: Uint8Array): string {
 
 /** Parses hex digits of either case. Returns `undefined` for invalid input. */
 export function fromHex(text: string): Uint8Array | undefined {
-  if (text.length % 2 !== 0 || !/^[0-9a-f]*$/i.test(text)) return undefined;
-  const bytes = new Uint8Array(text.length / 2);
-  for (let i = 0; i < bytes.length; i++)
-    bytes[i] = Number.parseInt(text.slice(2 * i, 2 * i + 2), 16);
-  return bytes;
+  const isValid = text.length % 2 === 0 && /^[0-9a-f]*$/i.test(text);
+  return isValid ? Uint8Array.fromHex(text) : undefined;
 }
 
 /** Formats a 32-bit number, such as a token or ring hash, as eight lower-case hex digits. */

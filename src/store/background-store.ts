@@ -136,9 +136,7 @@ export async function takeEntries(
   store: Pick<BackgroundStore, 'scan'>,
   range: KeyRange & { readonly limit: number },
 ): Promise<readonly StorageEntry[]> {
-  const entries: StorageEntry[] = [];
-  for await (const entry of store.scan(range)) entries.push(entry);
-  return entries;
+  return await Array.fromAsync(store.scan(range));
 }
 
 /** Like `takeEntries`, but reads no large values. */
@@ -146,9 +144,7 @@ export async function takeHeads(
   store: Pick<BackgroundStore, 'scanHeads'>,
   range: KeyRange & { readonly limit: number },
 ): Promise<readonly HeadEntry[]> {
-  const entries: HeadEntry[] = [];
-  for await (const entry of store.scanHeads(range)) entries.push(entry);
-  return entries;
+  return await Array.fromAsync(store.scanHeads(range));
 }
 
 /** Returns the smallest key greater than `key`. */

@@ -126,7 +126,7 @@ function wasReadBefore(fd: number): boolean {
 
 /** Reads all of standard input, and explains the wait if it takes long. */
 async function readWithNote(input: Input, printNote: PrintNote): Promise<Uint8Array> {
-  const notice = isatty(input.fd)
+  using _notice = isatty(input.fd)
     ? undefined
     : setTimeout(() => {
         // Failures of standard error are handled by the other writes to it.
@@ -134,11 +134,7 @@ async function readWithNote(input: Input, printNote: PrintNote): Promise<Uint8Ar
           () => undefined,
         );
       }, NOTE_DELAY_MS);
-  try {
-    return await readAll(input.open(), 'standard input');
-  } finally {
-    clearTimeout(notice);
-  }
+  return await readAll(input.open(), 'standard input');
 }
 
 async function readAll(stream: AsyncIterable<Uint8Array>, what: string): Promise<Uint8Array> {

@@ -132,7 +132,7 @@ export class RollingRestart {
     const done: RestartView['steps'][number][] = [];
     try {
       await this.#lock.acquire(this.#survey);
-      const returned = [...this.#unfinished].filter((nodeId) => !this.#due.has(nodeId));
+      const returned = [...this.#unfinished.difference(this.#due)];
       await this.#awaitReturn(new Map(returned.map((nodeId) => [nodeId, undefined])));
       for (;;) {
         const { step } = await waitFor(this.#parts, () => this.#claimNext());

@@ -1,18 +1,17 @@
+import { memoize } from '../../stdx/memoize.js';
 import type { ClusterMetadata, Member, NodeId, NodeDescriptor } from './cluster-metadata.js';
 
 /** Cached per member list. Lists are immutable, and most epochs reuse the previous one. */
-const byList = new WeakMap<readonly Member[], ReadonlyMap<NodeId, Member>>();
+const byId = memoize(
+  (members: readonly Member[]) => new Map(members.map((one) => [one.nodeId, one])),
+);
 
 /** Looks up a member in any state, including removed. Runs on every peer request. */
 export function memberOf(
   { members }: Pick<ClusterMetadata, 'members'>,
   nodeId: NodeId,
 ): Member | undefined {
-  const byId = byList.getOrInsertComputed(
-    members,
-    () => new Map(members.map((member) => [member.nodeId, member])),
-  );
-  return byId.get(nodeId);
+  return byId(members).get(nodeId);
 }
 
 /** Returns what a member has said of itself, without what the cluster has decided. */

@@ -57,7 +57,7 @@ export function revisePlan(
 /** Returns the forgotten members that would still own ranges after the running plan. */
 export function forgottenNextOwners(state: ClusterMetadata): readonly NodeId[] {
   const going = departingIn(state.plan?.changes ?? []);
-  return [...forgottenMembers(state)].filter((nodeId) => !going.has(nodeId));
+  return [...forgottenMembers(state).difference(going)];
 }
 
 function forgetChangeOf(nodeId: NodeId): PlannedChange {

@@ -61,11 +61,9 @@ export class Placement {
   }
 
   static lazy(ring: Ring, replication: Replication): Lazy<Placement> {
-    const known = byRing.get(ring) ?? new Map<string, Lazy<Placement>>();
+    const known = byRing.getOrInsertComputed(ring, () => new Map());
     const key = JSON.stringify(replication, Object.keys(replication).sort());
-    const placement = known.get(key) ?? new Lazy(Placement.#place(ring, replication));
-    byRing.set(ring, known.set(key, placement));
-    return placement;
+    return known.getOrInsertComputed(key, () => new Lazy(Placement.#place(ring, replication)));
   }
 
   /** The replicas of a token, in order of preference: min(factor, eligible nodes) of each data centre. */

@@ -40,14 +40,8 @@ export function acrossHosts<Node extends NodeLocation>(
 export function hostsOf<Node extends NodeLocation>(
   nodes: readonly Node[],
 ): readonly HostNodes<Node>[] {
-  const hosts = new Map<string, { host: string; nodes: Node[] }>();
-  for (const node of nodes) {
-    const key = machineOf(node);
-    const known = hosts.get(key);
-    if (known === undefined) hosts.set(key, { host: node.host, nodes: [node] });
-    else known.nodes.push(node);
-  }
-  return [...hosts.values()];
+  const machines = [...Map.groupBy(nodes, machineOf).values()];
+  return machines.map((own) => ({ host: own[0]!.host, nodes: own }));
 }
 
 /** A data centre or a rack, and its nodes. */

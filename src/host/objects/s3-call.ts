@@ -73,6 +73,10 @@ export class S3Call {
     }
   }
 
+  [Symbol.dispose](): void {
+    this.close();
+  }
+
   close(message = 'the S3 request has ended'): void {
     this.#reply.resolve((this.#end ??= { error: { code: 'KV_IO_FAILED', message } }));
     this.#port.close();

@@ -41,33 +41,25 @@ export async function openS3Store({
       yield* start({ kind: 'list', key: keyOf(folder) }).rest<ObjectEntry[]>();
     },
     async read(name, use, { maxBytes = Infinity } = {}) {
-      const call = start({ kind: 'read', key: keyOf(name), maxBytes });
-      try {
-        const bytes = await call.next<number>();
-        return bytes === undefined ? undefined : await use({ bytes, chunks: call.rest() });
-      } finally {
-        call.close();
-      }
+      using call = start({ kind: 'read', key: keyOf(name), maxBytes });
+      const bytes = await call.next<number>();
+      return bytes === undefined ? undefined : await use({ bytes, chunks: call.rest() });
     },
     async write(name, content, signal) {
-      const call = start({ kind: 'write', key: keyOf(name), bytes: content.bytes });
-      try {
-        await call.next(undefined, signal);
-        // A transfer would save a copy, but V8 slows all typed arrays once a buffer is detached.
-        for await (const chunk of rechunk(content, locate(name))) await call.next(chunk, signal);
-        await call.next(undefined, signal);
-      } finally {
-        call.close();
-      }
+      using call = start({ kind: 'write', key: keyOf(name), bytes: content.bytes });
+      await call.next(undefined, signal);
+      // A transfer would save a copy, but V8 slows all typed arrays once a buffer is detached.
+      for await (const chunk of rechunk(content, locate(name))) await call.next(chunk, signal);
+      await call.next(undefined, signal);
     },
     async remove(names) {
       let keepsVersions = false;
       for (let at = 0; at < names.length; at += NAMES_PER_CALL) {
-        const call = start({
+        using call = start({
           kind: 'remove',
           keys: names.slice(at, at + NAMES_PER_CALL).map(keyOf),
         });
-        if (await call.next<boolean>().finally(() => call.close())) keepsVersions = true;
+        if (await call.next<boolean>()) keepsVersions = true;
       }
       return { keepsVersions };
     },

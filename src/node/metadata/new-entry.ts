@@ -6,7 +6,6 @@ import type {
 import { applyEntry } from '../../core/metadata/transformations.js';
 import type { Requester } from '../../core/security/requester.js';
 import type { Random } from '../../env/random.js';
-import { toHex } from '../../stdx/bytes.js';
 import { clusterWallMs, type ClusterClocks } from './cluster-time.js';
 
 /** A change that is yet to be computed, and who asked for it. */
@@ -29,7 +28,7 @@ export function newEntry(
   if (refusal !== undefined) throw refusal;
   const change = decide();
   if (change === undefined) return undefined;
-  const id = toHex(parts.random.bytes(8));
+  const id = parts.random.bytes(8).toHex();
   const atMs = Math.max(0, Math.floor(clusterWallMs(parts, state)));
   const entry = { epoch: state.epoch + 1, id, change, by: by?.author, atMs };
   applyEntry(state, entry);

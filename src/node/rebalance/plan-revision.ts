@@ -21,8 +21,7 @@ const known = new WeakMap<ClusterView, Revision | undefined>();
  * on the ring if a namespace needs its data centre and no other node is there.
  */
 export function revisionOf(view: ClusterView): Revision | undefined {
-  if (!known.has(view)) known.set(view, findRevision(view));
-  return known.get(view);
+  return known.getOrInsertComputed(view, findRevision);
 }
 
 /** Returns the slots that each node receives no writes for now, but gains through the revision. */

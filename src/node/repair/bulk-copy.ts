@@ -88,11 +88,8 @@ export class BulkCopy {
   async fill(pieces: readonly LackedPiece[]): Promise<boolean> {
     if (this.#sources.length === 0) return false;
     const alike = new Map<string, LackedPiece & { readonly runs: LeafRun[] }>();
-    for (const { runs, at } of pieces) {
-      const same = alike.get(at.join());
-      if (same === undefined) alike.set(at.join(), { runs: [...runs], at });
-      else same.runs.push(...runs);
-    }
+    for (const { runs, at } of pieces)
+      alike.getOrInsert(at.join(), { runs: [], at }).runs.push(...runs);
     for (const piece of alike.values()) await this.#copy(piece);
     return alike.size > 0;
   }

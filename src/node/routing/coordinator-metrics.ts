@@ -104,10 +104,10 @@ export class CoordinatorMetrics {
   #outcomeCounter({ kind, level }: ClientRequest, outcome: string): Counter {
     const known = this.#outcomes.get(kind)?.get(labelOf(level))?.get(outcome);
     if (known !== undefined) return known;
-    const byLevel = entry(this.#outcomes, kind, () => new Map<string, Map<string, Counter>>());
+    const byLevel = this.#outcomes.getOrInsertComputed(kind, () => new Map());
     const label = labelOf(level);
-    const byOutcome = entry(byLevel, label, () => new Map<string, Counter>());
-    return entry(byOutcome, outcome, () =>
+    const byOutcome = byLevel.getOrInsertComputed(label, () => new Map());
+    return byOutcome.getOrInsertComputed(outcome, () =>
       this.#metrics.counter({
         name: 'kv_coordinator_operations_total',
         help: 'Client operations that this node coordinated.',
@@ -143,12 +143,4 @@ const LABELS: ReadonlySet<string> = new Set(CONSISTENCY_LEVELS);
 function labelOf(level: string): string {
   if (level === '') return 'default';
   return LABELS.has(level) ? level : 'invalid';
-}
-
-function entry<K, V>(map: Map<K, V>, key: K, make: () => V): V {
-  const found = map.get(key);
-  if (found !== undefined) return found;
-  const made = make();
-  map.set(key, made);
-  return made;
 }

@@ -138,15 +138,11 @@ export class AuditFiles {
     number: number,
     spanOf: (size: number) => readonly [from: number, to: number],
   ): Promise<{ readonly bytes: Buffer; readonly from: number }> {
-    const file = await unlessMissing(open(this.#pathOf(number), 'r'));
+    await using file = await unlessMissing(open(this.#pathOf(number), 'r'));
     if (file === undefined) return { bytes: Buffer.alloc(0), from: 0 };
-    try {
-      const [from, to] = spanOf((await file.stat()).size);
-      const { buffer, bytesRead } = await file.read(Buffer.alloc(to - from), 0, to - from, from);
-      return { bytes: buffer.subarray(0, bytesRead), from };
-    } finally {
-      await file.close();
-    }
+    const [from, to] = spanOf((await file.stat()).size);
+    const { buffer, bytesRead } = await file.read(Buffer.alloc(to - from), 0, to - from, from);
+    return { bytes: buffer.subarray(0, bytesRead), from };
   }
 
   async #numbers(): Promise<readonly number[]> {

@@ -1,6 +1,5 @@
 import { DATA_KEYS } from '../../../src/core/version/data-key.js';
 import { decodeRecord, isSetRecord } from '../../../src/core/version/record-codec.js';
-import { toHex } from '../../../src/stdx/bytes.js';
 import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { expiryKey, stampValue, tombstoneKey } from '../../../src/store/indexes/index-keys.js';
 import type { StoreUnderTest } from './store-harness.js';
@@ -13,7 +12,7 @@ export function indexEntries({ disk }: StoreUnderTest): readonly string[] {
   return [T_KEYS, X_KEYS].flatMap((range) =>
     disk.keys(SHARD_FOLDER, range).map((key) => {
       const value = disk.valueOf(SHARD_FOLDER, key) ?? new Uint8Array();
-      return `${toHex(key)}=${toHex(value)}`;
+      return `${key.toHex()}=${value.toHex()}`;
     }),
   );
 }
@@ -27,11 +26,11 @@ export function wantedEntries({ disk }: StoreUnderTest): readonly string[] {
     const { tombstone, expiresAtMs, version } = record;
     if (tombstone && expiresAtMs !== undefined && !isSetRecord(record)) {
       const ended = stampValue({ ms: Math.max(version.ms, expiresAtMs), logical: 0 });
-      entries.push(`${toHex(tombstoneKey(dataKey, 'expired'))}=${toHex(ended)}`);
+      entries.push(`${tombstoneKey(dataKey, 'expired').toHex()}=${ended.toHex()}`);
     } else if (tombstone)
-      entries.push(`${toHex(tombstoneKey(dataKey))}=${toHex(stampValue(version))}`);
+      entries.push(`${tombstoneKey(dataKey).toHex()}=${stampValue(version).toHex()}`);
     else if (expiresAtMs !== undefined)
-      entries.push(`${toHex(expiryKey({ expiresAtMs, dataKey }))}=`);
+      entries.push(`${expiryKey({ expiresAtMs, dataKey }).toHex()}=`);
   }
   return entries.sort();
 }

@@ -101,12 +101,8 @@ async function applyCuts(path: string, cuts: readonly TableCut[]): Promise<void>
 }
 
 async function onFile<T>(path: string, check: (bytes: number) => FileCheck<T>): Promise<T> {
-  const file = await open(path, 'r');
-  try {
-    return await runCheck(check((await file.stat()).size), file.fd);
-  } finally {
-    await file.close();
-  }
+  await using file = await open(path, 'r');
+  return await runCheck(check((await file.stat()).size), file.fd);
 }
 
 async function attempt<T>(path: string, work: () => Promise<T>): Promise<T> {

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { compareBytes, toHex } from '../../../../src/stdx/bytes.js';
+import { compareBytes } from '../../../../src/stdx/bytes.js';
 import { SHARD_FOLDER } from '../../../../src/store/format.js';
 import {
   expiryBound,
@@ -20,17 +20,17 @@ beforeEach(async () => {
 });
 
 const xEntry = (expiresAtMs: number): string =>
-  `${toHex(expiryKey({ expiresAtMs, dataKey: dataKeyOf() }))}=`;
+  `${expiryKey({ expiresAtMs, dataKey: dataKeyOf() }).toHex()}=`;
 const tEntry = (ms: number, kind?: 'expired'): string =>
-  `${toHex(tombstoneKey(dataKeyOf(), kind))}=${toHex(stampValue({ ms, logical: 0 }))}`;
+  `${tombstoneKey(dataKeyOf(), kind).toHex()}=${stampValue({ ms, logical: 0 }).toHex()}`;
 
 describe('index keys', () => {
   it('start with their sort field and round-trip', () => {
     const dataKey = dataKeyOf();
     const key = expiryKey({ expiresAtMs: 0x0102_0304_0506, dataKey });
-    expect(toHex(key)).toBe(`78010203040506${toHex(dataKey)}`);
+    expect(key.toHex()).toBe(`78010203040506${dataKey.toHex()}`);
     expect(readExpiryKey(key)).toEqual({ expiresAtMs: 0x0102_0304_0506, dataKey });
-    expect(toHex(tombstoneKey(dataKey))).toBe(`74${toHex(dataKey).slice(2)}`);
+    expect(tombstoneKey(dataKey).toHex()).toBe(`74${dataKey.toHex().slice(2)}`);
     expect(readTombstoneKey(tombstoneKey(dataKey))).toEqual(dataKey);
     expect(compareBytes(expiryBound(7), expiryKey({ expiresAtMs: 7, dataKey }))).toBeLessThan(0);
     expect(compareBytes(expiryKey({ expiresAtMs: 6, dataKey }), expiryBound(7))).toBeLessThan(0);
