@@ -16,6 +16,17 @@ export interface Credentials {
  */
 export type Guess = (namespace: string, key: Uint8Array) => Promise<PartitionSnapshot | undefined>;
 
+/** Whether an operation that lacks replicas may be tried again at this monotonic time. */
+export type MayWait = (retryMs: number, mayHaveApplied: boolean) => boolean;
+
+/** An operation that has started. */
+export interface RunningOperation {
+  /** Ends its wait for missing replicas before its deadline. */
+  waitWhile(mayWait: MayWait): void;
+  /** Tries to keep it from applying. Its result says whether that came in time. */
+  cancel(): void;
+}
+
 /** One caller's access to the data, through a node or a router. Every call checks permissions. */
 export interface CallerAccess {
   /** Undefined for an anonymous caller. */
@@ -27,13 +38,13 @@ export interface CallerAccess {
   /**
    * Runs an operation, and retries where that is safe. A write without a version gets one, which
    * retries keep as its request id once it may have applied. `done` is called exactly once, possibly
-   * before this returns.
+   * before this returns. Returns undefined if the operation is refused at once.
    */
   execute(
     request: ClientRequest,
     remainingMs: number,
     done: (result: ClientResult | KvError) => void,
-  ): void;
+  ): RunningOperation | undefined;
   /** Only a node has a replica to guess from. */
   readonly guess?: Guess;
   /** Returns one page of a scan. @throws KvError */
@@ -46,8 +57,6 @@ export interface CallerAccess {
   idOf(namespace: string): number;
   /** Returns the mode of a namespace as far as it is known here, without waiting. */
   modeOf(namespace: string): NamespaceMode | undefined;
-  /** False while the cluster's upgrade is known to be unfinished, so that a transaction needs one partition. */
-  hasWideTransactions(): boolean;
   /**
    * Looks a namespace up, and with `create` creates a missing one in serial mode.
    * @throws KvError if it must be created and this caller cannot do that

@@ -2,7 +2,10 @@ import { expected, KvError } from '../core/errors.js';
 import type { ClientRequest, ClientResult } from '../core/operations.js';
 import { RetrySchedule } from '../core/retry/retry-schedule.js';
 import { RetryState, type RestampRules } from '../core/retry/retry-state.js';
+import { partitionOf } from '../core/ring/token.js';
 import type { Stamp, Version } from '../core/version/version.js';
+import { equalBytes } from '../stdx/bytes.js';
+import type { MayWait, RunningOperation } from './caller-access.js';
 import type { Clock } from './clock.js';
 import { pause } from './pause.js';
 
@@ -21,9 +24,11 @@ export interface LocalContext extends RestampRules {
 }
 
 /** Runs an operation in this process for a client that neither retries nor has versions. */
-export class LocalOperation {
+export class LocalOperation implements RunningOperation {
   readonly #context: LocalContext;
   readonly #state: RetryState;
+  #mayWait: MayWait | undefined;
+  #isCancelled = false;
 
   constructor(context: LocalContext, request: ClientRequest, timeoutMs: number) {
     this.#context = context;
@@ -31,12 +36,26 @@ export class LocalOperation {
   }
 
   /** Calls `done` exactly once, possibly before it returns. */
-  start(done: Done): void {
+  start(done: Done): this {
     const state = this.#state;
     const nowMs = this.#context.clock.monotonicMs();
     state.deadlineMs = nowMs + state.timeoutMs;
     if (state.ownsVersion) state.stamp(this.#context.issue());
     this.#attempt(done, nowMs);
+    return this;
+  }
+
+  waitWhile(mayWait: MayWait): void {
+    this.#mayWait = mayWait;
+  }
+
+  cancel(): void {
+    if (this.#isCancelled) return;
+    this.#isCancelled = true;
+    const { request, timeoutMs } = this.#state;
+    const refusal = cancellationOf(request);
+    if (refusal !== undefined)
+      new LocalOperation(this.#context, refusal, timeoutMs).start(() => undefined);
   }
 
   #attempt(done: Done, sentMs = this.#context.clock.monotonicMs()): void {
@@ -65,10 +84,41 @@ export class LocalOperation {
       observe(step.above);
       state.stamp(issue());
       this.#attempt(done);
-    } else if (isClosed()) done(state.finalError(error));
+    } else if (isClosed() || !this.#wantsRetry(error, nowMs + step.delayMs))
+      done(state.finalError(error));
     else if (step.kind === 'retry') clock.after(step.delayMs, () => this.#attempt(done));
     else clock.after(step.delayMs, () => this.#continueAfter(error, sentMs, done));
   }
+
+  #wantsRetry({ code }: KvError, retryMs: number): boolean {
+    const { mayHaveApplied } = this.#state;
+    if (this.#isCancelled && !mayHaveApplied) return false;
+    return code !== 'KV_UNAVAILABLE' || this.#mayWait?.(retryMs, mayHaveApplied) !== false;
+  }
+}
+
+/**
+ * Returns the request that cancels a transaction across partitions, which may take seconds. It has the
+ * same request id, and conditions that contradict each other. So it stores a refusal under that id,
+ * unless the transaction is decided first. It is older, so it does not wait for the transaction's locks.
+ */
+function cancellationOf(request: ClientRequest): ClientRequest | undefined {
+  if (request.kind !== 'transact' || request.version === undefined) return undefined;
+  const { key, conditions, writes, version, turn: age = version } = request;
+  const home = partitionOf(key);
+  const other = [...writes, ...conditions].find((one) => !equalBytes(partitionOf(one.key), home));
+  if (other === undefined) return undefined;
+  return {
+    ...request,
+    conditions: [
+      { kind: 'present', key },
+      { kind: 'absent', key },
+    ],
+    // Only a retry with a write stores its refusal, and only a transaction across partitions aborts another.
+    writes: [{ kind: 'delete', key: other.key }],
+    isRetry: true,
+    turn: { ...age, ms: age.ms - 1 },
+  };
 }
 
 /** Repeats a call that changes nothing, on the same schedule. @throws KvError */

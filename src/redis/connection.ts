@@ -160,6 +160,11 @@ export class Connection {
     this.#watchLogin();
   }
 
+  /** Whether a command has started and has no reply yet. */
+  get isBusy(): boolean {
+    return this.#slots.size > 0;
+  }
+
   /** Takes input, which must not change afterwards. */
   receive(chunk: Uint8Array): void {
     if (this.#hasInputEnded || this.#client.isClosing) return;
@@ -299,7 +304,8 @@ export class Connection {
     if (named === undefined && this.#closesOnHttp(parsed)) return;
     if (!client.isLoggedIn && this.#closesOnRefusal()) return;
     const command = parsed.oversized ? OVERSIZED[parsed.oversized] : resolve(named, parsed.args);
-    const isBarrier = !client.isLoggedIn || (!isErrorReply(command) && this.#isBarrier(command));
+    const isBarrier =
+      !client.isLoggedIn || (!isErrorReply(command) && this.#isBarrier(command, parsed.args));
     if (isBarrier && this.#slots.size > 0) {
       this.#held = parsed;
       return;
@@ -323,9 +329,9 @@ export class Connection {
     );
   }
 
-  #isBarrier(command: Command): boolean {
+  #isBarrier(command: Command, args: Args): boolean {
     if ('run' in command) return command.isBarrier === true;
-    return this.#client.parts.session.isBarrier(command);
+    return this.#client.parts.session.isBarrier(command, args);
   }
 
   #run(command: Command | ErrorReply, { args }: ParsedCommand, slot: Slot): void {
@@ -346,7 +352,8 @@ export class Connection {
       if (!('run' in command)) {
         const { access, database } = client;
         const namespace = listener.namespaces[database]!;
-        session.run({ spec: command, args, access, namespace, staleness }, done);
+        const { abandoned } = this.#age;
+        session.run({ spec: command, args, access, namespace, staleness, abandoned }, done);
       } else if (session.queued === undefined || command.inMulti === 'runs') {
         const reply = command.run({ args, client, listener, staleness });
         if (reply instanceof Promise)
@@ -558,7 +565,7 @@ export class Connection {
     });
   }
 
-  /** Commands that are running still finish, and the access is closed after them. */
+  /** The access is closed once the running commands have ended. */
   #release(): void {
     if (!this.#isOpen) return;
     this.#isOpen = false;

@@ -1,4 +1,4 @@
-import { errorReply, type ErrorReply } from './reply.js';
+import { limitReply, type ErrorReply } from './reply.js';
 
 /** A compiled pattern of `KEYS`, `SCAN` or `HSCAN`. */
 export interface Glob {
@@ -29,7 +29,7 @@ const ANY_BYTE = new Uint8Array(256).fill(1);
  */
 export function compileGlob(pattern: Uint8Array): Glob | ErrorReply {
   if (pattern.length > PATTERN_BYTES_MAX)
-    return errorReply(`ERR the pattern is longer than ${PATTERN_BYTES_MAX} bytes`);
+    return limitReply(`ERR the pattern is longer than ${PATTERN_BYTES_MAX} bytes`);
   const { steps, stars } = parse(pattern);
   if (pattern.length === 1 && pattern[0] === STAR)
     return { prefix: new Uint8Array(0), matches: () => true };

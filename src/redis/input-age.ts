@@ -8,7 +8,9 @@ export type Staleness = () => KvError | undefined;
 const BULK_BYTES = 16 * 1024;
 /** The time in which the rest of a full window's input arrives. */
 const REFILL_MS = 250;
-/** A client that closes its end after so long a wait, or so long a pause, is taken to have timed out. */
+/** A client that closes its end after so long a silence is taken to have timed out. */
+const WAITED_MS = 250;
+/** So is one that closes it during so long a pause of this process. */
 const ABANDONED_MS = 1_000;
 
 const LEFT = new KvError(
@@ -29,6 +31,9 @@ export class InputAge {
   #activeMs = 0;
   /** `ended` may be a half-close, after which the client still reads. */
   #client: 'open' | 'ended' | 'gone' = 'open';
+  readonly #abandonment = new AbortController();
+  /** Aborts if the client has timed out. It may send its commands again, so they must not apply. */
+  readonly abandoned = this.#abandonment.signal;
 
   constructor(pauses: PauseWatch, timeoutMs: number, backlog = new Backlog(pauses)) {
     this.#backlog = backlog;
@@ -51,6 +56,7 @@ export class InputAge {
     let refusal: KvError | undefined;
     if (!followsOlder)
       this.staleness = () => {
+        if (this.abandoned.aborted) return LEFT;
         if (this.#client === 'gone' && pauses.clock.monotonicMs() - receivedMs > this.#timeoutMs)
           return LEFT;
         const pausedMs = pauses.longestSince(sinceMs);
@@ -71,7 +77,8 @@ export class InputAge {
   /** Notes that no more input will come. A half-close follows the last command at once. */
   ended(isClosed: boolean): void {
     const silentMs = this.#pauses.clock.monotonicMs() - this.#activeMs;
-    const hasWaited = silentMs - this.#pauses.longestSince(this.#activeMs) >= ABANDONED_MS;
-    if (this.#client !== 'gone') this.#client = isClosed || hasWaited ? 'gone' : 'ended';
+    const hasWaited = silentMs - this.#pauses.longestSince(this.#activeMs) >= WAITED_MS;
+    if (this.#client === 'open' && hasWaited) this.#abandonment.abort(LEFT);
+    if (this.#client !== 'gone') this.#client = isClosed ? 'gone' : 'ended';
   }
 }

@@ -18,7 +18,7 @@ import {
   type RedisSocket,
 } from './connection.js';
 import { DataCommands } from './data/data-commands.js';
-import { DATA_LIMITS } from './data/data-limits.js';
+import { DATA_LIMITS, LARGEST_JOB_MS } from './data/data-limits.js';
 import type { DataOptions } from './data/partition-queues.js';
 import { LISTENER_LIMITS } from './listener-limits.js';
 import { errorReply } from './reply.js';
@@ -47,6 +47,7 @@ export interface RedisServerParts
 const REMEMBERED_CURSORS = { maxEntries: 4_096 };
 /** The time that a draining client has to read its last replies. */
 const LAST_READS_MS = 2_000;
+const DRAIN_POLL_MS = 100;
 
 /** Serves the Redis protocol on the sockets of one listener. */
 export class RedisServer {
@@ -135,8 +136,15 @@ export class RedisServer {
     const { clock, settings } = this.#context.listener;
     this.#drained ??= new Deferred();
     this.review();
-    const graceMs = DRAIN_STARTS_MS + settings.timeoutMs + LAST_READS_MS;
-    if (this.#connections.size > 0) await within(clock, graceMs, this.#drained.promise);
+    const closed = this.#drained.promise;
+    const waitFor = async (ms: number): Promise<void> => {
+      if (this.#connections.size > 0) await within(clock, ms, closed);
+    };
+    await waitFor(DRAIN_STARTS_MS + settings.timeoutMs);
+    const isBusy = (): boolean => this.#connections.values().some((one) => one.isBusy);
+    for (let ms = 0; ms < LARGEST_JOB_MS && isBusy(); ms += DRAIN_POLL_MS)
+      await waitFor(DRAIN_POLL_MS);
+    await waitFor(LAST_READS_MS);
     this.close();
   }
 

@@ -25,6 +25,8 @@ export interface ErrorReply {
   readonly kind: 'error';
   /** Starts with the error's prefix, such as `ERR`. */
   readonly text: string;
+  /** Redis might have run the command, so a transaction or script must not go on without it. */
+  readonly isKvLimit?: true;
 }
 
 export const OK: Reply = { kind: 'status', text: 'OK' };
@@ -37,6 +39,11 @@ export function errorReply(text: string): ErrorReply {
   if (text.length <= ERROR_LENGTH_MAX) return { kind: 'error', text };
   const start = text.slice(0, ERROR_LENGTH_MAX - ERROR_END_LENGTH - '...'.length);
   return { kind: 'error', text: `${start}...${text.slice(-ERROR_END_LENGTH)}` };
+}
+
+/** Builds the error for a command that only kv refuses. */
+export function limitReply(text: string): ErrorReply {
+  return { isKvLimit: true, ...errorReply(text) };
 }
 
 /** Builds a map. Its names and texts become bulk strings. */

@@ -1,4 +1,3 @@
-import { FEATURES } from '../../core/features.js';
 import { Placement } from '../../core/ring/placement.js';
 import { Ring, type LazyRing } from '../../core/ring/ring.js';
 import { tokenOf } from '../../core/ring/token.js';
@@ -39,8 +38,6 @@ export class TokenMap {
   readonly onlyDc: string | undefined;
   /** The home data centre, if any, of each namespace in serial mode. */
   readonly serialHomes: ReadonlyMap<string, string | undefined>;
-  /** Whether the cluster's upgrade is finished, so that a transaction may use any keys. */
-  readonly hasWideTransactions: boolean;
   readonly #clusterId: string;
   readonly #described: readonly DescribedNode[];
   readonly #modes: ReadonlyMap<string, string>;
@@ -64,7 +61,6 @@ export class TokenMap {
   constructor(view: DescribeView, before?: TokenMap) {
     this.epoch = view.epoch;
     this.isFromRouter = view.routerDc !== undefined;
-    this.hasWideTransactions = (view.formats?.metadataInUse ?? 0) >= FEATURES.transactions.format;
     this.#clusterId = view.clusterId;
     this.#described = view.nodes;
     this.namespaces = view.namespaces;

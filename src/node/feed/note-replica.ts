@@ -11,6 +11,7 @@ import { feedIds } from '../../core/feed/feed-state.js';
 import { readNotes, weightOf, writeNote, type Note } from '../../core/feed/note.js';
 import { FieldWriter } from '../../core/fields.js';
 import type { RepairReply, RepairRequest } from '../../core/repair/repair-messages.js';
+import { isFlushMark } from '../../core/redis-databases.js';
 import { matchesKey } from '../../core/scan/scan-filter.js';
 import { pendingWrites } from '../../core/serial/ledger.js';
 import { versionOfRecord } from '../../core/version/record-codec.js';
@@ -191,7 +192,8 @@ export class NoteReplica implements NoteRules {
 }
 
 function matches({ prefix, fromToken, toToken }: NotesRequestBody, { token, key }: Note): boolean {
-  return token >= fromToken && token < toToken && matchesKey({ prefix, tag: NO_BYTES }, key);
+  if (token < fromToken || token >= toToken || isFlushMark(key)) return false;
+  return matchesKey({ prefix, tag: NO_BYTES }, key);
 }
 
 /** Encodes notes for `readNotes`. */

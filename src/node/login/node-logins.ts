@@ -1,5 +1,4 @@
 import { asKvError, KvError } from '../../core/errors.js';
-import { isAvailable } from '../../core/features.js';
 import { LIMITS } from '../../core/limits.js';
 import type { NamespaceMode } from '../../core/metadata/cluster-metadata.js';
 import { transactionMs, type ClientRequest, type ClientResult } from '../../core/operations.js';
@@ -17,7 +16,7 @@ import { admittedCaller } from '../../core/security/requester.js';
 import type { PartitionSnapshot } from '../../core/snapshot.js';
 import { VersionIssuer } from '../../core/version/version-issuer.js';
 import { namespaceIdIn } from '../../core/views/slow-views.js';
-import type { CallerAccess } from '../../env/caller-access.js';
+import type { CallerAccess, RunningOperation } from '../../env/caller-access.js';
 import { LocalOperation, retryRead, type LocalContext } from '../../env/local-operation.js';
 import type { Random } from '../../env/random.js';
 import type { Readiness } from '../services.js';
@@ -41,7 +40,8 @@ export interface NodeLoginsParts extends FirstNamespacesParts {
   readonly random: Random;
   /** The parts of `KvNode` that a caller uses. */
   readonly node: FirstNamespacesParts['node'] &
-    Pick<CallerAccess, 'execute' | 'guess' | 'scan'> & {
+    Pick<CallerAccess, 'guess' | 'scan'> &
+    Pick<LocalContext, 'execute'> & {
       readonly readiness: Pick<Readiness, 'refusesClients'>;
     };
   readonly observer?: LoginObserver | undefined;
@@ -123,12 +123,12 @@ class NodeAccess implements CallerAccess {
     sent: ClientRequest,
     remainingMs: number,
     done: (result: ClientResult | KvError) => void,
-  ): void {
+  ): RunningOperation | undefined {
     const { context, observer } = this.#shared;
     const refusal = this.refusal(actionOf(sent), sent.namespace);
     if (refusal !== undefined) {
       done(refusal);
-      return;
+      return undefined;
     }
     const request = withinRole(this.#caller, sent);
     const observed: typeof done =
@@ -138,7 +138,7 @@ class NodeAccess implements CallerAccess {
             done(result);
           }
         : done;
-    new LocalOperation(context, request, remainingMs).start(observed);
+    return new LocalOperation(context, request, remainingMs).start(observed);
   }
 
   /** A read that must be refused or audited goes through `execute`. */
@@ -173,11 +173,6 @@ class NodeAccess implements CallerAccess {
 
   modeOf(namespace: string): NamespaceMode | undefined {
     return this.#shared.namespaces.modeOf(namespace);
-  }
-
-  hasWideTransactions(): boolean {
-    const settings = this.#shared.node.metadata.current()?.metadata.settings;
-    return settings === undefined || isAvailable(settings, 'transactions');
   }
 
   async openNamespace(

@@ -4,14 +4,35 @@ import { unchangedSince, type KeyState, type PartitionSnapshot } from '../../cor
 import type { Condition } from '../../core/transaction.js';
 import { originOf } from '../../core/version/origin.js';
 import { compareVersions } from '../../core/version/version.js';
+import type { MayWait } from '../../env/caller-access.js';
 import type { Clock } from '../../env/clock.js';
 import { assert } from '../../stdx/assert.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { utf8Encode } from '../../stdx/bytes.js';
+import type { Reply } from '../reply.js';
 import { additionOf } from './counter-batch.js';
 import { DATA_LIMITS } from './data-limits.js';
-import { finish, isOpen, onlySets, writes, type Job, type JobResult } from './job.js';
-import { KeyDraft, NEVER, type Change, type KeyDraftBasis, type Entry } from './key-draft.js';
+import type { FlushMarks } from './flush-mark.js';
+import {
+  finish,
+  isOpen,
+  needsValues,
+  onlySets,
+  staleRefusal,
+  writes,
+  type Job,
+  type JobResult,
+  type Step,
+} from './job.js';
+import {
+  entryOf,
+  KeyDraft,
+  NEVER,
+  NEW_CONTENT,
+  type Change,
+  type KeyDraftBasis,
+  type Entry,
+} from './key-draft.js';
 import { readInParts } from './large-read.js';
 import {
   execute,
@@ -26,10 +47,11 @@ import { changeBytes, replyBytes, runCommand, runSteps } from './run-steps.js';
 
 /** How a batch ended. The jobs that it did not finish had no effect, and may run again. */
 export type BatchEnd =
-  /** `read` wrote nothing. `committed` had conditions, and `written` had none that compete. */
-  | { readonly kind: 'read' | 'written' | 'committed' }
+  | { readonly kind: 'read' | 'written' }
   /** Another writer has changed a key, which is named if it is known. */
   | { readonly kind: 'conflict'; readonly key?: Uint8Array | undefined }
+  /** Nothing was committed, because a client has left or a flush is running. */
+  | { readonly kind: 'withdrawn' }
   /** The outcome of the commit is unknown, or only some keys were written. */
   | { readonly kind: 'failed' }
   /** The jobs write, and the namespace does not exist. */
@@ -43,6 +65,8 @@ export interface BatchOptions {
   readonly mode: 'serial' | 'lww' | undefined;
   /** When every request must have ended, in monotonic time. */
   readonly deadlineMs: number;
+  readonly mayWait: MayWait;
+  readonly flushMarks: FlushMarks;
   /** The previous batch had a conflict. */
   readonly isContended: boolean;
   /** Makes other writers of the batch's keys wait from its read to its commit. */
@@ -56,14 +80,13 @@ interface Provisional {
 }
 
 const WRITTEN: BatchEnd = { kind: 'written' };
-const NO_VALUE = new Uint8Array(0);
+const WITHDRAWN: BatchEnd = { kind: 'withdrawn' };
 const MISSING: KeyState = {
   found: false,
   value: undefined,
   version: undefined,
   expiresAtMs: undefined,
 };
-const NEEDS_NO_VALUE = new Set(['del', 'unlink', 'exists', 'touch', 'ttl', 'pttl']);
 /** After these, the commands run on a draft to find out which of them fail. */
 const ADDITION_REFUSALS = new Set<ErrorCode>([
   'KV_NOT_A_COUNTER',
@@ -90,6 +113,8 @@ export class Batch {
   /** The size of the commit, if every key gets a condition. */
   #bytes = 0;
   #purgedUntilMs = 0;
+  /** Set by a read in parts. */
+  #replies: Map<Step, Reply> | undefined;
 
   /** In `lww` mode, several jobs must all have the same key. */
   constructor(jobs: readonly Job[], options: BatchOptions) {
@@ -111,7 +136,11 @@ export class Batch {
     await this.#runJobs(basis);
     if (this.#changes.size === 0) return await this.#endTurn();
     if (this.#options.mode === undefined) return { kind: 'needs-namespace' };
-    return await (this.#options.mode === 'lww' ? this.#writeEach() : this.#commit());
+    if (this.#options.mode === 'lww') return await this.#writeEach();
+    const movedMs = this.#movedOriginMs();
+    const cutMs =
+      movedMs === NEW_CONTENT ? 0 : await this.#options.flushMarks.cutMs(this.#jobs[0]!);
+    return await (movedMs <= cutMs ? this.#flush(cutMs) : this.#commit());
   }
 
   /** Runs the batch as one `add`, and derives the replies from the sum. Undefined if it cannot. */
@@ -157,7 +186,7 @@ export class Batch {
     const state = guess.entries[0]!;
     this.#entries.set(name, entryOf(state));
     const draft = new KeyDraft(this.#basisAt(guess));
-    const result = await runSteps(job, draft, clock);
+    const result = await runSteps(job, draft, { clock, replies: this.#replies });
     if (!Array.isArray(result) || !isOpen(job) || draft.changes.size === 0) return undefined;
     this.#states.set(name, state);
     this.#accept({ job, result }, draft);
@@ -190,9 +219,7 @@ export class Batch {
     const local = { nowMs: clock.wallMs(), defaultTtlMs: undefined };
     if (mode === undefined || keys.length === 0)
       return { entries: keys.map(() => MISSING), ...local };
-    const keysOnly = this.#jobs.every(({ steps }) =>
-      steps.every(({ spec, effect }) => effect === 'set' || NEEDS_NO_VALUE.has(spec.name)),
-    );
+    const keysOnly = !this.#jobs.some(({ steps }) => steps.some(needsValues));
     if (mode === 'serial' && (keys.length > 1 || !this.#jobs.every(isPlainRead)))
       return await this.#readAtOnce(keys, keysOnly);
     const kind = keysOnly ? 'exists' : 'get';
@@ -206,7 +233,7 @@ export class Batch {
     return { entries, ...local };
   }
 
-  /** Several jobs that read too much are halved by their queue. A single one that only reads cannot be. */
+  /** Several jobs that read too much are halved by their queue. A single one reads in parts. */
   async #readAtOnce(
     keys: readonly Uint8Array[],
     keysOnly: boolean,
@@ -221,8 +248,9 @@ export class Batch {
       );
     const whole = await read(keys, keysOnly);
     const isTooLarge = whole instanceof KvError && whole.code === 'KV_VALUE_TOO_LARGE';
-    const isLoneRead = this.#jobs.length === 1 && !writes(this.#jobs[0]!.steps);
-    return isTooLarge && isLoneRead ? await readInParts(keys, read) : whole;
+    if (!isTooLarge || this.#jobs.length > 1) return whole;
+    this.#replies = new Map();
+    return await readInParts(this.#jobs[0]!, read, this.#replies);
   }
 
   #basisAt({ nowMs, defaultTtlMs }: Omit<PartitionSnapshot, 'entries'>): KeyDraftBasis {
@@ -237,12 +265,14 @@ export class Batch {
     for (const job of readsFirst(this.#jobs)) {
       if (!isOpen(job)) continue;
       const draft = new KeyDraft(basis);
-      const running = this.#hasChanged(job) ? 'changed' : runSteps(job, draft, clock);
+      const running = this.#hasChanged(job)
+        ? 'changed'
+        : runSteps(job, draft, { clock, replies: this.#replies });
       const result = running instanceof Promise ? await running : running;
       if (result === 'missing-keys') break;
-      if (result instanceof KvError) finish(job, result);
+      if (result !== 'changed' && !Array.isArray(result)) finish(job, result);
       // A job that timed out while it ran was reported as not applied.
-      if (result instanceof KvError || !isOpen(job)) continue;
+      if (!isOpen(job)) continue;
       // A read in lww mode can miss a value, so a delete does not depend on it.
       if (mode === 'lww' && job.steps[0]?.effect === 'delete')
         for (const key of job.keys) draft.changes.set(byteText(key), { key, entry: undefined });
@@ -284,7 +314,54 @@ export class Batch {
     return true;
   }
 
+  /** Returns the earliest origin of the content that the changes bring to keys which had none so old. */
+  #movedOriginMs(): number {
+    let earliestMs = NEW_CONTENT;
+    for (const [name, { entry }] of this.#changes) {
+      const originMs = entry?.originMs ?? NEW_CONTENT;
+      if (originMs < earliestMs && originMs < originIn(this.#states.get(name)))
+        earliestMs = originMs;
+    }
+    return earliestMs;
+  }
+
+  /** Deletes the old content that was read, as the running flush would. The jobs then run again. */
+  async #flush(cutMs: number): Promise<BatchEnd> {
+    const conditions = this.#reserved ?? this.#conditions();
+    const deletes = conditions
+      .filter(({ key }) => originIn(this.#states.get(byteText(key))) <= cutMs)
+      .map(({ key }) => ({ kind: 'delete', key }) as const);
+    const jobs = this.#withdraw();
+    const result = await this.#execute(
+      transactRequest(this.#namespace, { conditions, writes: deletes }, this.#options.turn?.age),
+    );
+    if (!(result instanceof KvError)) return WITHDRAWN;
+    if (result.code === 'KV_CONDITION_FAILED') return { kind: 'conflict' };
+    return { kind: 'refused', error: new KvError(result.code, result.message), jobs };
+  }
+
+  /** The jobs whose changes the batch commits. */
+  #writers(): readonly Job[] {
+    return this.#provisional.map(({ job }) => job).filter(({ state }) => state === 'committing');
+  }
+
+  /** Notes that no change has applied or will, and returns the jobs that had one. */
+  #withdraw(): readonly Job[] {
+    const writers = this.#writers();
+    for (const job of writers) job.state = 'waiting';
+    return writers;
+  }
+
+  /** Whether the client of a change may have given up on it since the batch began. */
+  #isStale(): boolean {
+    return this.#provisional.some(({ job }) => staleRefusal(job) !== undefined);
+  }
+
   async #commit(): Promise<BatchEnd> {
+    if (this.#isStale()) return this.#giveUp();
+    const signals = new Set<AbortSignal>();
+    for (const { abandoned } of this.#writers())
+      if (abandoned !== undefined) signals.add(abandoned);
     const conditions = this.#reserved ?? this.#conditions();
     const changes = [...this.#changes.values()];
     const result = await this.#execute(
@@ -295,9 +372,17 @@ export class Batch {
             { conditions, writes: changes.map(transactionWriteOf) },
             this.#options.turn?.age,
           ),
+      signals,
     );
-    if (result instanceof KvError) return this.#failCommit(result);
-    return this.#succeed(conditions.length === 0 ? WRITTEN : { kind: 'committed' });
+    if (!(result instanceof KvError)) return this.#succeed();
+    const isCancelled = result.outcome === 'not_applied' && this.#isStale();
+    return isCancelled ? this.#giveUp() : this.#failCommit(result);
+  }
+
+  /** Leaves the jobs to their queue, which refuses the stale ones and runs the others again. */
+  #giveUp(): BatchEnd {
+    this.#withdraw();
+    return WITHDRAWN;
   }
 
   /** Ends a batch that writes nothing. If its turn cannot be given back, that runs out by itself. */
@@ -306,7 +391,7 @@ export class Batch {
     const conditions = this.#reserved;
     if (turn !== undefined && conditions !== undefined) {
       const request = transactRequest(this.#namespace, { conditions, writes: [] }, turn.age);
-      await execute(this.#jobs[0]!.access, request, turn.holdMs);
+      await execute(this.#jobs[0]!.access, request, { remainingMs: turn.holdMs });
     }
     return { kind: 'read' };
   }
@@ -325,29 +410,27 @@ export class Batch {
 
   /** Writes each key by itself, since `lww` mode has no transactions. */
   async #writeEach(): Promise<BatchEnd> {
+    if (this.#isStale()) return this.#giveUp();
     const results = await Promise.all(
       [...this.#changes.values()].map((one) => this.#execute(writeRequest(this.#namespace, one))),
     );
     const errors = results.filter((result) => result instanceof KvError);
     const error = errors.find(({ outcome }) => outcome !== 'not_applied') ?? errors[0];
-    if (error === undefined) return this.#succeed(WRITTEN);
+    if (error === undefined) return this.#succeed();
     if (errors.length === results.length) return this.#failCommit(error);
     const message = `only some of the keys were written: ${error.message}`;
     finish(this.#provisional[0]!.job, new KvError(error.code, message, { outcome: 'unknown' }));
     return { kind: 'failed' };
   }
 
-  #succeed(end: BatchEnd): BatchEnd {
+  #succeed(): BatchEnd {
     for (const { job, result } of this.#provisional) finish(job, result);
-    return end;
+    return WRITTEN;
   }
 
   #failCommit(error: KvError): BatchEnd {
-    const writers = this.#provisional
-      .map(({ job }) => job)
-      .filter((job) => job.state === 'committing');
     if (error.outcome === 'not_applied') {
-      for (const job of writers) job.state = 'waiting';
+      const writers = this.#withdraw();
       if (error.code === 'KV_CONDITION_FAILED')
         return { kind: 'conflict', key: error.condition?.key };
       return { kind: 'refused', error, jobs: writers };
@@ -362,12 +445,16 @@ export class Batch {
     return { kind: 'failed' };
   }
 
-  async #execute(request: ClientRequest): Promise<ClientResult | KvError> {
+  async #execute(
+    request: ClientRequest,
+    signals?: Iterable<AbortSignal>,
+  ): Promise<ClientResult | KvError> {
     // The access of a finished job may be closed.
     const job = this.#jobs.findLast(isOpen);
-    const remainingMs = this.#options.deadlineMs - this.#options.clock.monotonicMs();
+    const { deadlineMs, clock, mayWait } = this.#options;
+    const remainingMs = deadlineMs - clock.monotonicMs();
     if (job !== undefined && remainingMs > 0)
-      return await execute(job.access, request, remainingMs);
+      return await execute(job.access, request, { remainingMs, mayWait, signals });
     return new KvError('KV_UNAVAILABLE', 'the command timed out before it was sent');
   }
 }
@@ -385,10 +472,10 @@ function readsFirst(jobs: readonly Job[]): readonly Job[] {
   return [...early, ...late];
 }
 
-function entryOf({ found, value, version, expiresAtMs }: KeyState): Entry | undefined {
-  if (!found) return undefined;
-  const expiry = expiresAtMs === undefined ? NEVER : ({ kind: 'at', atMs: expiresAtMs } as const);
-  return { stored: value ?? NO_VALUE, expiry, originMs: version && originOf(version) };
+function originIn(state: KeyState | undefined): number {
+  return state?.found === true && state.version !== undefined
+    ? originOf(state.version)
+    : NEW_CONTENT;
 }
 
 /** Whether a job reads and writes one key. A script would run twice if it then wrote nothing. */

@@ -19,7 +19,7 @@ export const DATA_LIMITS = {
   /** A command with more arguments, or a transaction with more commands, is processed in turns. */
   atOnce: 1_024,
   batchJobs: 1_024,
-  /** The keys of a batch of several jobs. One partition takes so many even before an upgrade is finished. */
+  /** The keys of a batch of several jobs. */
   batchKeys: 128,
   /** A batch across partitions with more keys waits for the window, and leaves busy keys to the next. */
   fewKeys: 16,
@@ -27,6 +27,8 @@ export const DATA_LIMITS = {
   runs: 4,
   /** What the timeout grows by for each key of a larger job across partitions. */
   keyMs: 4,
+  /** The share of the listener's timeout for which a command of any size waits for missing replicas. */
+  replicaWaitShare: 0.9,
   /** A batch takes no further job after this much work or time. */
   batchWorkBytes: 32 * MIB,
   batchMs: 50,
@@ -37,3 +39,6 @@ export const DATA_LIMITS = {
   /** The longest that a busy queue waits for more commands. */
   gatherMs: 2,
 } as const;
+
+/** What the largest job has on top of the listener's timeout. */
+export const LARGEST_JOB_MS = DATA_LIMITS.keyMs * DATA_LIMITS.keys;

@@ -3,7 +3,7 @@ import { mapped } from '../../pacing/incremental.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { formatSize } from '../../stdx/size.js';
 import { allSteps } from '../../stdx/steps.js';
-import { errorReply, isErrorReply, OK, type ErrorReply, type Reply } from '../reply.js';
+import { errorReply, isErrorReply, limitReply, OK, type ErrorReply, type Reply } from '../reply.js';
 import {
   arityError,
   hasValidArity,
@@ -51,7 +51,7 @@ interface Prepared extends Pick<Transaction, 'commands'> {
 
 const QUEUED: Reply = { kind: 'status', text: 'QUEUED' };
 const ABORTED = errorReply('EXECABORT Transaction discarded because of previous errors.');
-const NO_SCRIPTS = errorReply('ERR scripts are not available on this listener');
+const NO_SCRIPTS = limitReply('ERR scripts are not available on this listener');
 
 /** Runs the commands on keys of one connection, and holds its MULTI and WATCH state. */
 export class DataSession {
@@ -82,9 +82,10 @@ export class DataSession {
   }
 
   /** Whether the command must start after all earlier replies, and end before any later command. */
-  isBarrier({ name }: CommandSpec): boolean {
+  isBarrier({ name }: CommandSpec, args: Args): boolean {
     const transaction = this.#transaction;
-    if (transaction === undefined) return name === 'watch' || this.#runner.isFull;
+    if (transaction === undefined)
+      return name === 'watch' || args.length > DATA_LIMITS.keys || this.#runner.isFull;
     if (name !== 'exec') return false;
     const isLong = transaction.commands.length > DATA_LIMITS.atOnce;
     return transaction.isBarrier || isLong || this.#runner.isFull;
@@ -227,7 +228,7 @@ export class DataSession {
   }
 
   #exec(
-    { access, namespace, staleness }: Target,
+    { access, namespace, staleness, abandoned }: Target,
     { commands, watch, steps }: Prepared,
     done: Done,
   ): void {
@@ -243,7 +244,11 @@ export class DataSession {
       else void withLocalReplies(commands, result, new Turn(this.#options.clock)).then(done);
     };
     if (steps.length === 0 && watched.length === 0) end([]);
-    else this.#runner.run({ access, namespace: home, staleness }, { steps, watched, done: end });
+    else
+      this.#runner.run(
+        { access, namespace: home, staleness, abandoned },
+        { steps, watched, done: end },
+      );
   }
 
   #stepOf({ spec, args }: DataCall): Step {

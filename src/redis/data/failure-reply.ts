@@ -1,5 +1,5 @@
 import type { KvError } from '../../core/errors.js';
-import { errorReply, type ErrorReply } from '../reply.js';
+import { errorReply, limitReply, type ErrorReply } from '../reply.js';
 
 /**
  * Returns the reply for a failed operation, which says whether it may have been applied. Clients
@@ -10,5 +10,5 @@ export function failureReply(error: KvError): ErrorReply {
   const message = hints.length === 0 ? error.message : `${error.message}; try: ${hints.join('; ')}`;
   if (outcome !== 'not_applied') return errorReply(`ERR ${code} outcome unknown: ${message}`);
   if (code === 'KV_FORBIDDEN') return errorReply(`NOPERM ${message}`);
-  return errorReply(`ERR ${code} not applied: ${message}`);
+  return limitReply(`ERR ${code} not applied: ${message}`);
 }

@@ -17,6 +17,8 @@ export interface Target {
   readonly access: CallerAccess;
   readonly namespace: string;
   readonly staleness?: Staleness | undefined;
+  /** Aborts when the client has given up waiting. */
+  readonly abandoned?: AbortSignal | undefined;
 }
 
 /**
@@ -42,8 +44,8 @@ export interface WatchedKey extends Pick<KeyState, 'found' | 'version'> {
   readonly atMs: number;
 }
 
-/** The reply of each step, or a failure, or the news that a watched key has changed. */
-export type JobResult = Reply[] | KvError | 'changed';
+/** The reply of each step, a failure, the refusal of one step that ends them all, or the news that a watched key has changed. */
+export type JobResult = Reply[] | KvError | ErrorReply | 'changed';
 
 /** Steps that apply together, or not at all. */
 export interface Job extends Target {
@@ -58,8 +60,12 @@ export interface Job extends Target {
   deadlineMs: number;
   /** `committing`: its writes may apply, whatever happens to the job. */
   state: 'waiting' | 'committing' | 'done';
+  /** How often its scripts have asked for keys that were not read. */
+  discoveries: number;
   readonly done: (result: JobResult) => void;
 }
+
+const NEEDS_NO_VALUE = new Set(['del', 'unlink', 'exists', 'touch', 'ttl', 'pttl']);
 
 /** Returns the step of a command that is not a script. */
 export function stepOf(spec: CommandSpec, args: Args, wallMs: number): Step {
@@ -83,6 +89,11 @@ function effectOf(
   if (entry === undefined) return 'update';
   if (isErrorReply(entry) || keys.length === 0) return undefined;
   return entry.expiry.kind === 'at' && entry.expiry.atMs <= wallMs ? 'delete' : 'set';
+}
+
+/** Whether a step needs more than the versions and expiries of its keys. */
+export function needsValues({ spec, effect }: Step): boolean {
+  return effect !== 'set' && !NEEDS_NO_VALUE.has(spec.name);
 }
 
 /** Whether a job needs no read: it sets keys, and may then give them a time to live. */
@@ -117,22 +128,24 @@ export function distinct(keys: readonly Uint8Array[]): readonly Uint8Array[] {
 }
 
 export function jobOf(
-  { access, namespace, staleness }: Target,
+  { access, namespace, staleness, abandoned }: Target,
   { steps, keys, watched, done }: JobContent,
   connection: Lane,
 ): Job {
-  const state = 'waiting';
+  connection.openJobs += 1;
   return {
     access,
     namespace,
     staleness,
+    abandoned,
     connection,
     steps,
     keys,
     watched,
     done,
     deadlineMs: 0,
-    state,
+    state: 'waiting',
+    discoveries: 0,
   };
 }
 
@@ -150,6 +163,7 @@ export function staleRefusal({ steps, staleness }: Job): KvError | undefined {
 export function finish(job: Job, result: JobResult): void {
   if (job.state === 'done') return;
   job.state = 'done';
+  job.connection.openJobs -= 1;
   if (Array.isArray(result)) job.connection.noteProgress();
   job.done(result);
 }

@@ -1,4 +1,6 @@
 import { keyRefusal } from '../../core/size-refusals.js';
+import type { KeyState } from '../../core/snapshot.js';
+import { originOf } from '../../core/version/origin.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { allSteps, type Steps } from '../../stdx/steps.js';
 import { isErrorReply, type Reply } from '../reply.js';
@@ -28,6 +30,15 @@ export type Expiry =
 
 export const NEVER: Expiry = { kind: 'never' };
 export const DEFAULT_EXPIRY: Expiry = { kind: 'default' };
+
+const NO_VALUE = new Uint8Array(0);
+
+/** Returns what a key holds by a snapshot. A value that was not read is empty. */
+export function entryOf({ found, value, version, expiresAtMs }: KeyState): Entry | undefined {
+  if (!found) return undefined;
+  const expiry = expiresAtMs === undefined ? NEVER : ({ kind: 'at', atMs: expiresAtMs } as const);
+  return { stored: value ?? NO_VALUE, expiry, originMs: version && originOf(version) };
+}
 
 /** A write of one key. Without an entry, it is a delete. */
 export interface Change {

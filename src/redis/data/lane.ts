@@ -37,6 +37,10 @@ const SLOW_TIMEOUTS = 6;
  * A starved process gives no own places, because many connections would then all time out.
  */
 export class Lane {
+  /** The jobs of the connection that have no reply yet. */
+  openJobs = 0;
+  /** When a job of the connection last failed for lack of replicas. */
+  outageMs = -Infinity;
   /** When a command of the connection last succeeded. */
   #progressMs = -Infinity;
   readonly #parts: LaneParts;

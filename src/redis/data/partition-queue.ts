@@ -6,6 +6,7 @@ import {
   type ClientResult,
   type SnapshotRequest,
 } from '../../core/operations.js';
+import type { MayWait } from '../../env/caller-access.js';
 import type { Clock, Timer } from '../../env/clock.js';
 import type { Counter } from '../../env/metrics.js';
 import type { Random } from '../../env/random.js';
@@ -16,15 +17,21 @@ import { isErrorReply, OK } from '../reply.js';
 import { Batch, type BatchEnd } from './batch.js';
 import { stringReply, unconditionalEntryOf } from './commands/strings.js';
 import { DATA_LIMITS } from './data-limits.js';
+import type { FlushMarks } from './flush-mark.js';
 import { finish, isOpen, onlySets, staleRefusal, tooManyKeys, writes, type Job } from './job.js';
 import type { Claim, Release } from './lane.js';
-import { readRequest, writeRequest, wrongMode } from './requests.js';
+import { execute, readRequest, writeRequest, wrongMode } from './requests.js';
 
-/** What a queue needs. The queues of one listener differ only in `timeoutMs` and `isWide`. */
+/** What a queue needs. The queues of one listener differ only in `timeoutMs`, `spansPartitions` and `isWide`. */
 export interface QueueParts {
   readonly clock: Clock;
   readonly random: Random;
   readonly timeoutMs: number;
+  /** The listener's timeout. The additional time of a large job is for its work, not for an outage. */
+  readonly replicaWaitMs: number;
+  readonly flushMarks: FlushMarks;
+  /** Its jobs may have keys in different partitions. */
+  readonly spansPartitions: boolean;
   /** Its batches have several partitions, and up to `batchKeys` keys. */
   readonly isWide: boolean;
   readonly isDraining?: (() => boolean) | undefined;
@@ -33,7 +40,7 @@ export interface QueueParts {
   readonly conflicts: Counter;
 }
 
-/** Refusals that no single command of a batch causes. */
+/** Refusals that no single command on a partition causes. */
 const OUTAGES = new Set<ErrorCode>([
   'KV_UNAVAILABLE',
   'KV_UNREACHABLE',
@@ -53,8 +60,12 @@ const START_MARGIN = 0.1;
 const SLOW_BATCH = 0.25;
 /** After a write, a queue waits this share of the batch's time for the next commands of its clients. */
 const GATHER_SHARE = 0.25;
-/** Without turns, one in this many commits is followed by a pause, in which another listener can win. */
-const COMMITS_PER_PAUSE = 8;
+/** The share of the timeout for which a job waits for missing replicas if it holds up others. */
+const SHORT_WAIT_SHARE = 1 / 3;
+/** If replicas are reported missing within this share of the timeout, the jobs behind still get their time. */
+const PROMPT_REFUSAL = 0.75;
+/** A script that has asked for keys so often fails once it has less than this share of its time left. */
+const DISCOVERIES = { count: 8, leftShare: 1 / 3 };
 /** Each conflict makes the next turn longer by this, plus twice the time of the batch. */
 const TURN_MS = 100;
 const TURN_MAX_MS = 1_000;
@@ -77,7 +88,8 @@ export class PartitionQueue {
   /** Consecutive conflicts, and the turn that the next batch takes because of them. */
   #conflicts = 0;
   #turn: SnapshotRequest['turn'];
-  #commits = 0;
+  /** When a job last failed for lack of replicas. */
+  #outageMs = -Infinity;
   #isModeStale = false;
   /** Set while the queue waits for a place. No timer runs then. */
   #claim: Claim | undefined;
@@ -133,7 +145,13 @@ export class PartitionQueue {
       mayGoDirect && staleRefusal(job) === undefined ? directRequestOf(job) : undefined;
     if (request === undefined) return void this.#runBatch(release);
     if (request.kind === 'put') job.state = 'committing';
-    job.access.execute(request, leftMs, (result) => this.#endDirect(job, result, release));
+    const startMs = job.deadlineMs - leftMs;
+    job.access
+      .execute(request, leftMs, (result) => {
+        if (result instanceof KvError) this.#noteRefusal(result, [job], startMs);
+        this.#endDirect(job, result, release);
+      })
+      ?.waitWhile(this.#mayWait([job], startMs));
   }
 
   /**
@@ -148,6 +166,34 @@ export class PartitionQueue {
       for (const job of this.#jobs)
         job.deadlineMs = nowMs + Math.min(job.deadlineMs - sinceMs, timeoutMs);
     return this.#jobs[0]!.deadlineMs - nowMs;
+  }
+
+  /** Says for how long jobs wait for missing replicas. Those that hold up others wait less, and only once. */
+  #mayWait(jobs: readonly Job[], startMs: number): MayWait {
+    return (retryMs, mayHaveApplied) => {
+      const { replicaWaitMs, spansPartitions } = this.#parts;
+      // In the queue of one partition, the other jobs lack the same replicas.
+      const holdsUpOthers =
+        (spansPartitions && this.#jobs.length > 1) ||
+        jobs.some(({ connection }) => connection.openJobs > 1);
+      if (mayHaveApplied || !holdsUpOthers)
+        return retryMs < startMs + DATA_LIMITS.replicaWaitShare * replicaWaitMs;
+      const hasWaited = [this.#outageMs, ...jobs.map(({ connection }) => connection.outageMs)].some(
+        (ms) => ms > startMs - replicaWaitMs,
+      );
+      return !hasWaited && retryMs < startMs + SHORT_WAIT_SHARE * replicaWaitMs;
+    };
+  }
+
+  /** Notes jobs that fail. A prompt refusal for missing replicas counts as progress, as a success does. */
+  #noteRefusal({ code }: KvError, jobs: readonly Job[], startMs: number): void {
+    if (code !== 'KV_UNAVAILABLE') return;
+    const { clock, replicaWaitMs } = this.#parts;
+    const nowMs = (this.#outageMs = clock.monotonicMs());
+    for (const { connection } of jobs) connection.outageMs = nowMs;
+    if (nowMs - startMs > PROMPT_REFUSAL * replicaWaitMs) return;
+    for (const { connection } of jobs) connection.noteProgress();
+    this.#extendDeadlines(0);
   }
 
   #endDirect(job: Job, result: ClientResult | KvError, release: Release): void {
@@ -221,7 +267,7 @@ export class PartitionQueue {
 
   /** @throws KvError if the namespace cannot be looked up */
   async #attempt(waiting: readonly Job[]): Promise<void> {
-    const { clock, timeoutMs, batches } = this.#parts;
+    const { clock, timeoutMs, batches, flushMarks } = this.#parts;
     const { access, namespace } = waiting[0]!;
     const mode =
       (this.#isModeStale ? undefined : access.modeOf(namespace)) ??
@@ -238,21 +284,40 @@ export class PartitionQueue {
     const deadlineMs = jobs[jobs.length - 1]!.deadlineMs - REQUEST_MARGIN * timeoutMs;
     const isContended = this.#conflicts > 0;
     const turn = isContended && mode === 'serial' && mayConflict(jobs) ? this.#turn : undefined;
-    const end = await new Batch(jobs, { clock, mode, deadlineMs, isContended, turn }).run();
+    const mayWait = this.#mayWait(jobs, startMs);
+    const options = { clock, mode, deadlineMs, mayWait, flushMarks, isContended, turn };
+    const keysBefore = keyCountOf(jobs);
+    const end = await new Batch(jobs, options).run();
+    if (keyCountOf(jobs) > keysBefore) this.#noteDiscovery(jobs, keysBefore);
     if (end.kind === 'needs-namespace') {
       await this.#createNamespace(jobs);
       return;
     }
     const tookMs = Math.max(1, clock.monotonicMs() - startMs);
     const answered = jobs.filter((job) => !isOpen(job)).length;
-    const hasWritten = end.kind === 'written' || end.kind === 'committed';
+    const hasWritten = end.kind === 'written';
     if ((hasWritten || end.kind === 'read') && answered > 0) this.#extendDeadlines(tookMs);
-    const waitMs = this.#waitAfter(end, tookMs, access.hasWideTransactions());
+    const waitMs =
+      end.kind === 'refused'
+        ? await this.#handleRefusal(end, startMs)
+        : this.#waitAfter(end, tookMs);
     if (waitMs > 0 && this.#jobs.some(isOpen)) await this.#pause(waitMs, Infinity);
     // Busy clients send their next commands at once. Those would just miss the next batch, and each
     // command would take the time of two.
     else if (hasWritten && answered > 1)
       await this.#pause(Math.min(GATHER_SHARE * tookMs, DATA_LIMITS.gatherMs), answered);
+  }
+
+  /** Gives a script the time for the keys that it has asked for, unless it finds them too slowly. */
+  #noteDiscovery(jobs: readonly Job[], keysBefore: number): void {
+    const { clock, timeoutMs } = this.#parts;
+    const addedMs =
+      DATA_LIMITS.keyMs * (keyCountOf(jobs) - Math.max(keysBefore, DATA_LIMITS.batchKeys));
+    if (addedMs > 0) for (const job of this.#jobs) job.deadlineMs += addedMs;
+    const lateMs = clock.monotonicMs() + DISCOVERIES.leftShare * timeoutMs;
+    for (const job of jobs)
+      if (job.discoveries >= DISCOVERIES.count && job.deadlineMs < lateMs)
+        finish(job, undeclaredKeys(job));
   }
 
   /** Waits for some time, or until so many jobs have arrived. */
@@ -284,28 +349,24 @@ export class PartitionQueue {
     }
   }
 
-  /** Acts on the end of a batch, and returns the time until the next one. */
-  #waitAfter(end: BatchEnd, tookMs: number, hasTurns: boolean): number {
+  /** Acts on the end of a batch that was not refused, and returns the time until the next one. */
+  #waitAfter(end: BatchEnd, tookMs: number): number {
     const { random, conflicts, isWide } = this.#parts;
-    if (end.kind === 'refused') return this.#handleRefusal(end.error, end.jobs.filter(isOpen));
-    const spanMs = Math.min(tookMs, DATA_LIMITS.backoffMs);
-    if (end.kind === 'conflict') {
-      conflicts.inc();
-      this.#conflicts += 1;
-      if (isWide && end.key !== undefined)
-        this.#busyKeys = [byteText(end.key), ...this.#busyKeys].slice(0, BUSY_KEYS);
-      if (hasTurns) this.#askForTurn(tookMs);
-      if (hasTurns && this.#conflicts === 1) return 0;
-      // The wait shrinks, so that the listener that has lost most often is the first to try again.
-      return (spanMs * random.nextFloat()) / this.#conflicts;
+    if (end.kind === 'withdrawn') return 0;
+    if (end.kind !== 'conflict') {
+      this.#conflicts = 0;
+      this.#turn = undefined;
+      this.#batchJobs = Math.min(2 * this.#batchJobs, DATA_LIMITS.batchJobs);
+      return 0;
     }
-    const wasContended = this.#conflicts > 0;
-    this.#conflicts = 0;
-    this.#turn = undefined;
-    this.#batchJobs = Math.min(2 * this.#batchJobs, DATA_LIMITS.batchJobs);
-    if (hasTurns || end.kind !== 'committed') return 0;
-    // A listener that never pauses would win every time, and would not notice the others.
-    return wasContended || ++this.#commits % COMMITS_PER_PAUSE === 0 ? spanMs : 0;
+    conflicts.inc();
+    this.#conflicts += 1;
+    if (isWide && end.key !== undefined)
+      this.#busyKeys = [byteText(end.key), ...this.#busyKeys].slice(0, BUSY_KEYS);
+    this.#askForTurn(tookMs);
+    if (this.#conflicts === 1) return 0;
+    // The wait shrinks, so that the listener that has lost most often is the first to try again.
+    return (Math.min(tookMs, DATA_LIMITS.backoffMs) * random.nextFloat()) / this.#conflicts;
   }
 
   /** The age stays until a batch gets through, so that the longest waiter is served first. */
@@ -332,16 +393,23 @@ export class PartitionQueue {
     for (const job of this.#jobs) job.deadlineMs = deadlineMs;
   }
 
-  #handleRefusal(error: KvError, jobs: readonly Job[]): number {
-    const [first] = jobs;
-    if (first === undefined) return 0;
+  /** Fails the jobs that cause a refusal, or halves their batch to find them. Returns the time until the next batch. */
+  async #handleRefusal(end: BatchEnd & { kind: 'refused' }, startMs: number): Promise<number> {
+    const { error } = end;
+    const jobs = end.jobs.filter(isOpen);
+    if (jobs.length === 0) return 0;
     if (isDropped(error)) {
       this.#isModeStale = true;
       return DATA_LIMITS.backoffMs;
     }
-    if (OUTAGES.has(error.code)) for (const job of jobs) finish(job, error);
-    else if (jobs.length > 1) this.#batchJobs = Math.ceil(jobs.length / 2);
-    else finish(first, error);
+    const mayBePartial = error.code === 'KV_UNAVAILABLE' && this.#parts.spansPartitions;
+    let failures = new Map<Job, KvError>();
+    if (jobs.length === 1 || (OUTAGES.has(error.code) && !mayBePartial))
+      failures = new Map(jobs.map((job) => [job, error]));
+    else if (mayBePartial) failures = await lostJobs(jobs, SLOW_BATCH * this.#parts.replicaWaitMs);
+    if (failures.size === 0) this.#batchJobs = Math.ceil(jobs.length / 2);
+    else this.#noteRefusal(error, [...failures.keys()], startMs);
+    for (const [job, failure] of failures) finish(job, failure);
     return 0;
   }
 
@@ -386,6 +454,24 @@ function directRequestOf(job: Job): ClientRequest | undefined {
   return entry === undefined || isErrorReply(entry)
     ? undefined
     : writeRequest(namespace, { key, entry });
+}
+
+/** Reads each key of a batch once, and returns the jobs that have one without a quorum. */
+async function lostJobs(jobs: readonly Job[], remainingMs: number): Promise<Map<Job, KvError>> {
+  const limits = { remainingMs, mayWait: () => false };
+  const reads = new Map<string, Promise<ClientResult | KvError>>();
+  for (const { access, namespace, keys } of jobs)
+    for (const key of keys)
+      void reads.getOrInsertComputed(byteText(key), () =>
+        execute(access, readRequest('exists', namespace, key), limits),
+      );
+  const lost = new Map<Job, KvError>();
+  for (const job of jobs)
+    for (const key of job.keys) {
+      const result = await reads.get(byteText(key));
+      if (result instanceof KvError && result.code === 'KV_UNAVAILABLE') lost.set(job, result);
+    }
+  return lost;
 }
 
 /** Estimates what the next batch sends. */
@@ -454,6 +540,13 @@ function modeRefusal(job: Job, mode: NamespaceMode | undefined): KvError | undef
 /** Whether the namespace was dropped after its mode was looked up. */
 function isDropped({ code, outcome }: KvError): boolean {
   return code === 'KV_NAMESPACE_UNKNOWN' && outcome === 'not_applied';
+}
+
+function undeclaredKeys({ discoveries, keys }: Job): KvError {
+  return new KvError(
+    'KV_USAGE',
+    `the script ran out of time after ${discoveries} runs, which found ${keys.length} of its keys; declare them in KEYS`,
+  );
 }
 
 function uncertain({ code, message }: KvError): KvError {

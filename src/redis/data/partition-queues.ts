@@ -4,6 +4,7 @@ import type { Random } from '../../env/random.js';
 import type { PauseWatch } from '../../measures/pause-watch.js';
 import { ChurnMap } from '../../stdx/churn-map.js';
 import { DATA_LIMITS } from './data-limits.js';
+import { FlushMarks } from './flush-mark.js';
 import { writes, type Job } from './job.js';
 import { PartitionQueue, type QueueParts } from './partition-queue.js';
 import type { PrepareScript } from './script-step.js';
@@ -58,7 +59,16 @@ export class PartitionQueues {
       'kv_redis_batch_conflicts_total',
       'Batches of Redis commands that ran again because another client changed their keys.',
     );
-    this.#parts = { batches, conflicts, isWide: false, ...options };
+    const { clock, timeoutMs } = options;
+    this.#parts = {
+      batches,
+      conflicts,
+      replicaWaitMs: timeoutMs,
+      flushMarks: new FlushMarks(clock, timeoutMs / 4),
+      spansPartitions: false,
+      isWide: false,
+      ...options,
+    };
   }
 
   /** Jobs with the same name take effect in the order of these calls. */
@@ -104,8 +114,8 @@ export class PartitionQueues {
   }
 
   #partsFor(wideKeys: number): QueueParts {
-    const parts = this.#parts;
-    if (wideKeys === 0) return parts;
+    if (wideKeys === 0) return this.#parts;
+    const parts = { ...this.#parts, spansPartitions: true };
     if (wideKeys <= DATA_LIMITS.batchKeys) return { ...parts, isWide: true };
     return { ...parts, timeoutMs: parts.timeoutMs + DATA_LIMITS.keyMs * wideKeys };
   }

@@ -3,8 +3,9 @@ import type { ClientRequest, ClientResult, SnapshotRequest } from '../../core/op
 import type { PartitionSnapshot } from '../../core/snapshot.js';
 import { firstKeyOf, type Transaction, type TransactionWrite } from '../../core/transaction.js';
 import type { Version } from '../../core/version/version.js';
-import type { CallerAccess } from '../../env/caller-access.js';
+import type { CallerAccess, MayWait } from '../../env/caller-access.js';
 import { assert } from '../../stdx/assert.js';
+import { onAbort } from '../../stdx/on-abort.js';
 import { NEW_CONTENT, type Change, type Entry } from './key-draft.js';
 
 // An empty level is the namespace's default.
@@ -63,12 +64,26 @@ function putOf(key: Uint8Array, { stored, expiry }: Entry): TransactionWrite & {
   return { kind: 'put', key, value: stored, ttlMs, expiresAtMs };
 }
 
-export function execute(
+/** When a request must end. */
+interface RequestLimits {
+  readonly remainingMs: number;
+  readonly mayWait?: MayWait;
+  /** If one of these aborts, the request is cancelled. */
+  readonly signals?: Iterable<AbortSignal> | undefined;
+}
+
+export async function execute(
   access: CallerAccess,
   request: ClientRequest,
-  remainingMs: number,
+  { remainingMs, mayWait, signals = [] }: RequestLimits,
 ): Promise<ClientResult | KvError> {
-  return new Promise((resolve) => access.execute(request, remainingMs, resolve));
+  const { promise, resolve } = Promise.withResolvers<ClientResult | KvError>();
+  const operation = access.execute(request, remainingMs, resolve);
+  if (mayWait !== undefined) operation?.waitWhile(mayWait);
+  const stops = Array.from(signals, (signal) => onAbort(signal, () => operation?.cancel()));
+  const result = await promise;
+  for (const stop of stops) stop();
+  return result;
 }
 
 /** Returns the snapshot in the result of a `snapshot` request. */

@@ -3,7 +3,7 @@ import type { Clock } from '../../env/clock.js';
 import { assert } from '../../stdx/assert.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { formatSize } from '../../stdx/size.js';
-import { OK, type Reply } from '../reply.js';
+import { errorReply, isErrorReply, OK, type ErrorReply, type Reply } from '../reply.js';
 import type { Apply } from './command.js';
 import { DATA_LIMITS } from './data-limits.js';
 import { failureReply } from './failure-reply.js';
@@ -13,18 +13,24 @@ import type { ScriptStep } from './script-step.js';
 import { Turn } from './turn.js';
 
 /** The reply of each step, a limit that the job broke, or the news that a script needs more keys. */
-export type StepsResult = Reply[] | KvError | 'missing-keys';
+export type StepsResult = Reply[] | KvError | ErrorReply | 'missing-keys';
+
+interface RunParts {
+  readonly clock: Clock;
+  /** The replies of the steps that have run while their keys were read. */
+  readonly replies: ReadonlyMap<Step, Reply> | undefined;
+}
 
 /** Runs the steps of a job on its own draft. Most jobs need no promise. */
 export function runSteps(
   job: Job,
   draft: KeyDraft,
-  clock: Clock,
+  parts: RunParts,
 ): StepsResult | Promise<StepsResult> {
   const step = job.steps[0];
-  if (job.steps.length > 1 || step === undefined || step.script !== undefined || isWide(step))
-    return runSlowly(job, draft, clock);
-  const reply = runCommand(step, draft);
+  if (job.watched !== undefined || step === undefined || step.script !== undefined || isWide(step))
+    return runSlowly(job, draft, parts);
+  const reply = parts.replies?.get(step) ?? runCommand(step, draft);
   return replySizeRefusal(replyBytes(reply)) ?? [reply];
 }
 
@@ -42,21 +48,26 @@ function isWide({ args }: Step): boolean {
   return args.length > DATA_LIMITS.atOnce;
 }
 
-async function runSlowly(job: Job, draft: KeyDraft, clock: Clock): Promise<StepsResult> {
+async function runSlowly(job: Job, draft: KeyDraft, parts: RunParts): Promise<StepsResult> {
   const replies: Reply[] = [];
   let bytes = 0;
-  const turn = new Turn(clock);
+  const turn = new Turn(parts.clock);
   for (const step of job.steps) {
     const { script } = step;
     const reply =
       typeof script === 'function'
         ? await runScript(script, { job, step }, draft)
         : (script ??
+          parts.replies?.get(step) ??
           (isWide(step)
             ? await turn.run(draft.steps(applyOf(step), step.args))
             : runCommand(step, draft)));
     if (reply === 'missing-keys') return reply;
     replies.push(reply);
+    if (job.watched !== undefined && isErrorReply(reply) && reply.isKvLimit === true)
+      return errorReply(
+        `${reply.text} (${step.spec.name.toUpperCase()} was refused, so the whole transaction wrote nothing)`,
+      );
     bytes += replyBytes(reply);
     const refusal = replySizeRefusal(bytes) ?? writeSizeRefusal(draft);
     if (refusal !== undefined) return refusal;
@@ -78,6 +89,7 @@ async function runScript(
   if (result.kind === 'missing-keys') {
     step.keys = distinct([...step.keys, ...result.keys]);
     job.keys = distinct([...job.keys, ...result.keys]);
+    job.discoveries += 1;
     return result.kind;
   }
   const refusal =

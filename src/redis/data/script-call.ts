@@ -1,7 +1,7 @@
 import { byteText } from '../../stdx/byte-text.js';
 import { utf8Encode } from '../../stdx/bytes.js';
 import { missingCommandAdvice } from '../missing-commands.js';
-import { errorReply, type ErrorReply, type Reply } from '../reply.js';
+import { errorReply, limitReply, type Reply } from '../reply.js';
 import { DATA_COMMANDS } from './command-table.js';
 import { hasValidArity, keysOf, type Args } from './command.js';
 import { wordOf } from './commands/arguments.js';
@@ -11,12 +11,6 @@ import { replyBytes, replySizeRefusal } from './run-steps.js';
 import type { MissingKeys } from './script-step.js';
 
 const WRONG_ARITY = errorReply('ERR Wrong number of args calling command from script');
-const KV_LIMIT = /^ERR (?:KV_|Unknown command |the DB option )/;
-
-/** Whether an error of `callFromScript` comes from a limit that Redis may not have. */
-export function isKvLimit({ text }: ErrorReply): boolean {
-  return KV_LIMIT.test(text);
-}
 
 /**
  * Runs one `redis.call` on a draft, with the checks of name and arity. After
@@ -52,7 +46,7 @@ function keylessReply(name: string, args: Args, nowMs: number): Reply {
     return args.length > 2 ? WRONG_ARITY : (args[1] ?? { kind: 'status', text: 'PONG' });
   if (name !== 'time') {
     const which = `'${name.replaceAll(/[^!-~]/g, '?')}' ${missingCommandAdvice(name)}`;
-    return errorReply(`ERR Unknown command called from script: ${which.trimEnd()}`);
+    return limitReply(`ERR Unknown command called from script: ${which.trimEnd()}`);
   }
   if (args.length > 1) return WRONG_ARITY;
   return [Math.floor(nowMs / 1000), (nowMs % 1000) * 1000].map((part) => utf8Encode(`${part}`));

@@ -2,130 +2,107 @@ import { KvError } from '../../core/errors.js';
 import { partitionOf } from '../../core/ring/token.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { errorReply, OK, type ErrorReply, type Reply } from '../reply.js';
-import { isValidKey } from './command.js';
+import { keysOf } from './command.js';
 import { DATA_LIMITS } from './data-limits.js';
 import { failureReply } from './failure-reply.js';
-import { writes, type JobContent, type Step } from './job.js';
+import { distinct, type JobContent, type JobResult, type Step } from './job.js';
 import { replyBytes, replySizeRefusal } from './run-steps.js';
 
-/** What one step does to one key. */
-interface Piece {
-  readonly step: Step;
-  reply: Reply;
-}
-
-/** Keys of one partition that fit a batch, with all their pieces. */
-interface Group {
-  readonly keys: Uint8Array[];
-  readonly pieces: Piece[];
-}
-
-interface Whole extends Pick<JobContent, 'steps' | 'watched'> {
-  readonly done: (result: Reply[] | ErrorReply) => void;
-}
-
-const BULK = new Set(['mget', 'exists', 'touch', 'mset', 'del', 'unlink']);
-const EXPIRES = new Set(['expire', 'pexpire', 'expireat', 'pexpireat']);
-
 /**
- * Returns a job for each partition, for steps that only read, only set or only delete. It serves
- * where the engine has no transactions across partitions: in `lww` mode, and during an upgrade.
- * Returns undefined if the steps must stay together.
+ * Runs a command on several keys in `lww` mode, as a job for each partition. A command with more keys
+ * than a transaction can have starts that many at a time, so it must be a barrier.
  */
-export function splitJobs(whole: Whole): JobContent[] | undefined {
-  const { steps, watched, done } = whole;
-  if ((watched?.length ?? 0) > 0 || !isSplittable(steps)) return undefined;
-  const pieces = steps.map(piecesOf);
-  const groups = groupsOf(pieces.flat());
-  if (groups.length < 2) return undefined;
-  const errors: KvError[] = [];
-  let open = groups.length;
-  let bytes = 0;
-  return groups.map((group) => ({
-    steps: group.pieces.map(({ step }) => step),
-    keys: group.keys,
-    watched,
-    done: (result) => {
-      if (Array.isArray(result)) bytes += replyBytes(result);
-      const end = replySizeRefusal(bytes) ?? result;
-      if (end instanceof KvError) errors.push(end);
-      else if (end !== 'changed')
-        for (const [at, one] of group.pieces.entries()) one.reply = end[at]!;
-      if (--open > 0) return;
-      if (errors.length === 0) done(steps.map((step, at) => merged(step, pieces[at]!)));
-      else done(errorOf(errors, writes(steps) && errors.length < groups.length));
-    },
-  }));
-}
+export class SplitCommand {
+  readonly #step: Step;
+  readonly #start: (job: JobContent) => void;
+  readonly #done: (result: Reply[] | ErrorReply) => void;
+  /** The position in the arguments of the first key that has no job yet. */
+  #next = 1;
+  #running = 0;
+  #error: KvError | undefined;
+  #hasSucceeded = false;
+  /** What MGET has read, or how many keys another command has counted. */
+  readonly #values: Reply[] = [];
+  #count = 0;
+  #bytes = 0;
 
-/** An expiry counts as part of an earlier set of its key. */
-function isSplittable(steps: readonly Step[]): boolean {
-  const effects = new Set<Step['effect']>();
-  const names = new Set<string>();
-  for (const { spec, effect, keys, script } of steps) {
-    if (script !== undefined) return false;
-    if (keys.length === 0 || (EXPIRES.has(spec.name) && names.has(byteText(keys[0]!)))) continue;
-    if (effect === 'set') for (const key of keys) names.add(byteText(key));
-    effects.add(effect);
+  constructor(
+    step: Step,
+    start: (job: JobContent) => void,
+    done: (result: Reply[] | ErrorReply) => void,
+  ) {
+    this.#step = step;
+    this.#start = start;
+    this.#done = done;
   }
-  return effects.size === 1 && !effects.has('update');
-}
 
-function isBulk({ spec, keys }: Step): boolean {
-  return BULK.has(spec.name) && keys.length > 0;
-}
-
-function piecesOf(step: Step): Piece[] {
-  if (!isBulk(step)) return [{ step, reply: null }];
-  const { spec, args, effect } = step;
-  const width = spec.keys[2];
-  return Array.from({ length: (args.length - 1) / width }, (_, at) => {
-    const own = args.slice(1 + at * width, 1 + (at + 1) * width);
-    const keys = isValidKey(own[0]!) ? [own[0]!] : [];
-    const piece = { spec, args: [args[0]!, ...own], effect, keys, script: undefined };
-    return { step: piece, reply: null };
-  });
-}
-
-function groupsOf(pieces: readonly Piece[]): Group[] {
-  const byKey = new Map<string, Group>();
-  const filling = new Map<string, Group>();
-  const keyless: Piece[] = [];
-  for (const piece of pieces) {
-    const key = piece.step.keys[0];
-    if (key === undefined) {
-      keyless.push(piece);
-      continue;
-    }
-    let group = byKey.get(byteText(key));
-    if (group === undefined) {
-      const partition = byteText(partitionOf(key));
-      const last = filling.get(partition);
-      const fits = last !== undefined && last.keys.length < DATA_LIMITS.batchKeys;
-      group = fits ? last : { keys: [], pieces: [] };
-      group.keys.push(key);
-      filling.set(partition, group);
-      byKey.set(byteText(key), group);
-    }
-    group.pieces.push(piece);
+  /** Whether the command treats each of its keys by itself. */
+  static fits({ spec, effect, keys }: Step): boolean {
+    return keys.length > 1 && spec.keys[1] < 0 && effect !== 'update';
   }
-  const groups = [...new Set(byKey.values())];
-  for (const piece of keyless) groups[0]?.pieces.push(piece);
-  return groups;
-}
 
-function merged(step: Step, pieces: readonly Piece[]): Reply {
-  if (!isBulk(step)) return pieces[0]!.reply;
-  if (step.spec.name === 'mset') return OK;
-  if (step.spec.name === 'mget') return pieces.map(({ reply }) => (reply as readonly Reply[])[0]!);
-  return pieces.filter(({ reply }) => reply === 1).length;
-}
+  run(): void {
+    const { spec, args, effect } = this.#step;
+    const groups = this.#takeGroups();
+    this.#running = groups.length;
+    for (const positions of groups) {
+      const own = [args[0]!];
+      for (const at of positions) own.push(...args.slice(at, at + spec.keys[2]));
+      const keys = keysOf(spec, own);
+      this.#start({
+        steps: [{ spec, args: own, effect, keys, script: undefined }],
+        keys: distinct(keys),
+        watched: undefined,
+        done: (result) => this.#end(positions, result),
+      });
+    }
+  }
 
-function errorOf(errors: readonly KvError[], isPartial: boolean): ErrorReply {
-  const error = errors.find(({ outcome }) => outcome !== 'not_applied') ?? errors[0]!;
-  if (!isPartial) return failureReply(error);
-  const rest = error.outcome === 'not_applied' ? 'were not' : 'may or may not be';
-  return errorReply(
-    `ERR ${error.code} partly applied: some keys were written, and the others ${rest}: ${error.message}`,
-  );
+  /** Returns the positions of the next keys, in groups that have one partition and fit a batch. */
+  #takeGroups(): number[][] {
+    const { spec, args } = this.#step;
+    const groups: number[][] = [];
+    const filling = new Map<string, number[]>();
+    for (let count = 0; count < DATA_LIMITS.keys && this.#next < args.length; count++) {
+      const partition = byteText(partitionOf(args[this.#next]!));
+      let group = filling.get(partition);
+      if (group === undefined || group.length === DATA_LIMITS.batchKeys) {
+        group = [];
+        groups.push(group);
+        filling.set(partition, group);
+      }
+      group.push(this.#next);
+      if (spec.name === 'mget') this.#values.push(null);
+      this.#next += spec.keys[2];
+    }
+    return groups;
+  }
+
+  #end(positions: readonly number[], result: JobResult): void {
+    if (Array.isArray(result)) this.#collect(positions, result[0]!);
+    else if (result instanceof KvError && this.#error?.outcome !== 'unknown') this.#error = result;
+    if (--this.#running > 0) return;
+    const { spec, args } = this.#step;
+    if (this.#error !== undefined) this.#done(this.#replyTo(this.#error));
+    else if (this.#next < args.length) this.run();
+    else if (spec.name === 'mget') this.#done([this.#values]);
+    else this.#done([spec.name === 'mset' ? OK : this.#count]);
+  }
+
+  #collect(positions: readonly number[], reply: Reply): void {
+    this.#hasSucceeded = true;
+    if (typeof reply === 'number') this.#count += reply;
+    if (!Array.isArray(reply)) return;
+    this.#error ??= replySizeRefusal((this.#bytes += replyBytes(reply)));
+    if (this.#error !== undefined) return;
+    for (const [index, at] of positions.entries()) this.#values[at - 1] = reply[index] as Reply;
+  }
+
+  #replyTo(error: KvError): ErrorReply {
+    if (this.#step.effect === 'read' || !this.#hasSucceeded) return failureReply(error);
+    const rest = error.outcome === 'not_applied' ? 'were not' : 'may or may not be';
+    return errorReply(
+      `ERR ${error.code} partly applied: some keys were written, and the others ${rest}: ${error.message}`,
+    );
+  }
 }

@@ -9,7 +9,7 @@ import { JobOrder, type Route } from './job-order.js';
 import { distinct, tooManyKeys, type JobContent, type Target } from './job.js';
 import type { Lane } from './lane.js';
 import type { PartitionQueues } from './partition-queues.js';
-import { splitJobs } from './split.js';
+import { SplitCommand } from './split.js';
 
 /** A command, or the commands of a transaction. */
 export interface Work extends Pick<JobContent, 'steps' | 'watched'> {
@@ -22,8 +22,6 @@ interface Scope {
   readonly identity: string;
   readonly namespace: string;
   readonly isLww: boolean;
-  /** The engine has transactions across partitions here. */
-  readonly isAtomic: boolean;
   /** The start of the names of its queues. */
   readonly prefix: string;
 }
@@ -50,29 +48,26 @@ export class StepRunner {
 
   run(target: Target, work: Work): void {
     const { steps, watched, done } = work;
-    const keys = keysOfWork(work);
-    if (keys === undefined) {
-      done(failureReply(tooManyKeys()));
+    const scope = this.#scopeOf(target);
+    const start = (job: JobContent): void =>
+      this.order.add(target, job, this.#routeOf(scope, job.keys));
+    if (scope.isLww && watched === undefined && SplitCommand.fits(steps[0]!)) {
+      new SplitCommand(steps[0]!, start, done).run();
       return;
     }
-    const scope = this.#scopeOf(target);
-    const jobs = (scope.isAtomic || keys.length < 2 ? undefined : splitJobs(work)) ?? [
-      {
-        steps,
-        keys,
-        watched,
-        done: (result) => done(result instanceof KvError ? failureReply(result) : result),
-      },
-    ];
-    for (const job of jobs) this.order.add(target, job, this.#routeOf(scope, job.keys));
+    const end: JobContent['done'] = (result) =>
+      done(result instanceof KvError ? failureReply(result) : result);
+    const keys = keysOfWork(work);
+    if (keys === undefined) end(tooManyKeys());
+    else start({ steps, keys, watched, done: end });
   }
 
   /**
    * Jobs share a queue so that they share batches, and do not compete: those of one partition, and
    * those across partitions that start with the same one. Large jobs queue with others of their size.
    */
-  #routeOf({ prefix, isAtomic }: Scope, keys: readonly Uint8Array[]): Route {
-    const isOrdered = isAtomic && !this.#isUnordered;
+  #routeOf({ prefix, isLww }: Scope, keys: readonly Uint8Array[]): Route {
+    const isOrdered = !isLww && !this.#isUnordered;
     const runScope = isOrdered ? prefix : undefined;
     const alone = (name: string, wideKeys: number): Route => ({
       name,
@@ -96,12 +91,11 @@ export class StepRunner {
   #scopeOf({ access, namespace }: Target): Scope {
     const { identity } = access;
     const isLww = access.modeOf(namespace) === 'lww';
-    const isAtomic = !isLww && access.hasWideTransactions();
     const old = this.#scope;
     const isSame = old?.identity === identity && old.namespace === namespace;
-    if (isSame && old.isLww === isLww && old.isAtomic === isAtomic) return old;
+    if (isSame && old.isLww === isLww) return old;
     const prefix = JSON.stringify([identity, namespace, isLww ? this.#id : 0]);
-    return (this.#scope = { identity, namespace, isLww, isAtomic, prefix });
+    return (this.#scope = { identity, namespace, isLww, prefix });
   }
 }
 

@@ -39,10 +39,15 @@ export async function extendWatch(
     access.modeOf(namespace) ?? (await access.openNamespace(namespace, { create: false }));
   if (mode !== undefined && mode !== 'serial') throw wrongMode('WATCH', namespace, mode);
   const request = snapshotRequest(namespace, added, true);
+  const endMs = clock.monotonicMs() + DATA_LIMITS.replicaWaitShare * timeoutMs;
+  const limits = {
+    remainingMs: timeoutMs + transactionMs(request),
+    mayWait: (retryMs: number) => retryMs < endMs,
+  };
   const snapshot =
     mode === undefined || added.length === 0
       ? undefined
-      : snapshotIn(await execute(access, request, timeoutMs + transactionMs(request)));
+      : snapshotIn(await execute(access, request, limits));
   if (snapshot instanceof KvError) throw snapshot;
   const atMs = snapshot?.nowMs ?? clock.wallMs();
   const states = added.map((key, at) => {

@@ -1,8 +1,9 @@
 import { createHash } from 'node:crypto';
 import { byteText } from '../../stdx/byte-text.js';
 import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';
-import { KeyDraft } from '../data/key-draft.js';
-import { callFromScript, isKvLimit } from '../data/script-call.js';
+import { DATA_LIMITS } from '../data/data-limits.js';
+import { KeyDraft, type Entry } from '../data/key-draft.js';
+import { callFromScript } from '../data/script-call.js';
 import type { MissingKeys } from '../data/script-step.js';
 import { isErrorReply, type Reply } from '../reply.js';
 import { SCRIPT_LIMITS } from '../scripts/script-limits.js';
@@ -14,6 +15,8 @@ import type { PackedJob } from './packed-job.js';
 
 const NUMBER = 'n'.charCodeAt(0);
 const ERROR = '-'.charCodeAt(0);
+/** A run that looks ahead may have so many keys for each command before its first missing key, and for two more. */
+const KEYS_PER_COMMAND = 8;
 
 /** Ends a run that needs more keys. */
 class KeysMissing extends Error {
@@ -29,12 +32,13 @@ class KeysMissing extends Error {
 export function runLua(vm: LuaVm, job: PackedJob): ScriptOutcome {
   const host = new DraftHost(job);
   try {
-    return host.outcomeOf(vm.run(host, job.args, job.keyCount));
+    const result = vm.run(host, job.args, job.keyCount);
+    return host.missing ?? host.outcomeOf(result);
   } catch (error) {
     if (error instanceof KeysMissing) return error.missing;
     if (!(error instanceof LuaStop)) throw error;
     vm.shrink();
-    return { kind: 'stopped', reason: error.reason };
+    return host.missing ?? { kind: 'stopped', reason: error.reason };
   }
 }
 
@@ -42,6 +46,11 @@ export function runLua(vm: LuaVm, job: PackedJob): ScriptOutcome {
 class DraftHost implements LuaHost {
   readonly #job: PackedJob;
   readonly #draft: KeyDraft | undefined;
+  /** What was read, and the keys that are taken for missing. */
+  readonly #entries: Map<string, Entry | undefined>;
+  readonly #missing: Uint8Array[] = [];
+  /** The commands that have run on values that were read. */
+  #certain = 0;
   readonly #logs: ScriptLog[] = [];
   #protocol = 2;
   #lastCommand: Uint8Array | undefined;
@@ -50,7 +59,13 @@ class DraftHost implements LuaHost {
 
   constructor(job: PackedJob) {
     this.#job = job;
-    this.#draft = job.basis && new KeyDraft(job.basis, { isScript: true });
+    const entries = (this.#entries = new Map(job.basis?.entries));
+    this.#draft = job.basis && new KeyDraft({ ...job.basis, entries }, { isScript: true });
+  }
+
+  /** If the script has used keys that were not read, nothing else of its run counts. */
+  get missing(): MissingKeys | undefined {
+    return this.#missing.length === 0 ? undefined : { kind: 'missing-keys', keys: this.#missing };
   }
 
   call(sent: readonly Uint8Array[]): Uint8Array {
@@ -62,11 +77,23 @@ class DraftHost implements LuaHost {
         kinds[at] === NUMBER ? utf8Encode(numberText(new DataView(arg.buffer).getFloat64(0))) : arg,
       );
     this.#lastCommand = args[0];
-    const reply = callFromScript(this.#draft, args, this.#job);
-    if (isMissingKeys(reply)) throw new KeysMissing(reply);
-    if (isErrorReply(reply) && isKvLimit(reply)) this.#refusal = { text: reply.text, isLast: true };
+    let reply = callFromScript(this.#draft, args, this.#job);
+    for (; isMissingKeys(reply); reply = callFromScript(this.#draft, args, this.#job))
+      this.#takeForMissing(reply.keys);
+    if (this.#missing.length === 0) this.#certain += 1;
+    if (isErrorReply(reply) && reply.isKvLimit === true)
+      this.#refusal = { text: reply.text, isLast: true };
     else if (this.#refusal !== undefined) this.#refusal.isLast = false;
     return encodeReply(reply, this.#protocol);
+  }
+
+  /** A wrong guess can lead a script to keys that it never needs, so their number is bounded. @throws KeysMissing */
+  #takeForMissing(keys: readonly Uint8Array[]): void {
+    const max = Math.min(DATA_LIMITS.keys, KEYS_PER_COMMAND * (this.#certain + 2));
+    const hasRoom = this.#job.looksAhead === true && this.#entries.size + keys.length <= max;
+    if (hasRoom || this.#missing.length === 0) for (const key of keys) this.#missing.push(key);
+    if (!hasRoom) throw new KeysMissing({ kind: 'missing-keys', keys: this.#missing });
+    for (const key of keys) this.#entries.set(byteText(key), undefined);
   }
 
   log(level: number, text: Uint8Array): void {
@@ -89,12 +116,9 @@ class DraftHost implements LuaHost {
     if (kind === 'L') throw new LuaStop('reply');
     const reply =
       kind === 'R' ? new Uint8Array(rest) : encodeScriptError(this.#errorOf(rest.toString()));
-    return {
-      kind: 'ended',
-      reply,
-      changes: this.#isRefused(reply) ? [] : [...(this.#draft?.changes.values() ?? [])],
-      logs: this.#logs,
-    };
+    const isRefused = this.#isRefused(reply);
+    const changes = isRefused ? [] : [...(this.#draft?.changes.values() ?? [])];
+    return { kind: 'ended', reply, changes, isRefused, logs: this.#logs };
   }
 
   /** Whether a limit of kv ended the script, which may have caught the error and passed it on. */

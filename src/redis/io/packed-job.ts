@@ -4,7 +4,10 @@ import type { ScriptJob } from '../scripts/script-runner.js';
 import { encodeArgs } from './lua-codec.js';
 
 /** A job as it crosses to a thread. */
-export interface PackedJob extends Pick<ScriptJob, 'basis' | 'keyCount' | 'isReadOnly'> {
+export interface PackedJob extends Pick<
+  ScriptJob,
+  'basis' | 'keyCount' | 'isReadOnly' | 'looksAhead'
+> {
   /** KEYS, ARGV, the source and the seed, in the engine's encoding. */
   readonly args: Uint8Array;
   /** The source, as a view of `args`. */
@@ -12,7 +15,8 @@ export interface PackedJob extends Pick<ScriptJob, 'basis' | 'keyCount' | 'isRea
 }
 
 /** Puts the arguments into one buffer, which crosses much faster than many. */
-export function packJob({ body, args, keyCount, basis, isReadOnly }: ScriptJob): PackedJob {
+export function packJob(job: ScriptJob): PackedJob {
+  const { body, args, keyCount, basis, isReadOnly, looksAhead } = job;
   const seed = Buffer.from(basis === undefined ? '' : `${randomInt(2 ** 31)}`);
   const packed = encodeArgs([...args, body, seed]);
   const bodyEnd = packed.length - 4 - seed.length;
@@ -22,6 +26,7 @@ export function packJob({ body, args, keyCount, basis, isReadOnly }: ScriptJob):
     keyCount,
     basis: basis && detached(basis),
     isReadOnly,
+    looksAhead,
   };
 }
 

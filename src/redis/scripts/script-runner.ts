@@ -11,6 +11,8 @@ export interface ScriptJob {
   /** Without a basis, the script is only compiled. */
   readonly basis: KeyDraftBasis | undefined;
   readonly isReadOnly: boolean;
+  /** At a key that was not read, it goes on as if that were missing, only to find further keys. */
+  readonly looksAhead?: boolean | undefined;
   /** Stands for the connection. Connections take turns, so a long pipeline delays only itself. */
   readonly client: object;
 }
@@ -31,6 +33,8 @@ export type ScriptOutcome =
       /** See `decodeScriptReply`. One buffer crosses threads much faster than many values. */
       readonly reply: Uint8Array;
       readonly changes: readonly Change[];
+      /** A limit of kv has ended the script, so it has no changes. */
+      readonly isRefused: boolean;
       readonly logs: readonly ScriptLog[];
     }
   | MissingKeys

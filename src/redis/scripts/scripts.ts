@@ -6,8 +6,9 @@ import { byteText } from '../../stdx/byte-text.js';
 import { LruCache } from '../../stdx/lru-cache.js';
 import { formatSize } from '../../stdx/size.js';
 import type { Args } from '../data/command.js';
+import type { KeyDraftBasis } from '../data/key-draft.js';
 import type { ScriptResult, ScriptStep } from '../data/script-step.js';
-import { errorReply, isErrorReply, type ErrorReply } from '../reply.js';
+import { errorReply, isErrorReply, limitReply, type ErrorReply } from '../reply.js';
 import { SCRIPT_LIMITS } from './script-limits.js';
 import { decodeScriptReply } from './script-reply.js';
 import type {
@@ -97,11 +98,21 @@ export class Scripts {
       client,
     };
     let stopped: ScriptResult | undefined;
+    let looksAhead: boolean | undefined;
+    const run = (basis: KeyDraftBasis): Promise<ScriptOutcome> => {
+      this.#runs.inc();
+      return this.#parts.runner.run({ basis, looksAhead, ...job });
+    };
     return async (basis) => {
       // A neighbour's conflict must not give an endless script another second.
       if (stopped !== undefined) return stopped;
-      this.#runs.inc();
-      const outcome = await this.#parts.runner.run({ basis, ...job });
+      let outcome = await run(basis);
+      // It may have reached its limit only because a key that it took for missing exists.
+      if (looksAhead === true && outcome.kind === 'stopped') {
+        looksAhead = false;
+        outcome = await run(basis);
+      }
+      if (outcome.kind === 'missing-keys') looksAhead ??= true;
       const result = this.#resultOf(script, outcome);
       if (outcome.kind === 'stopped') stopped = result;
       return result;
@@ -138,7 +149,7 @@ export class Scripts {
 
   #add(source: Uint8Array): Cached | ErrorReply {
     if (source.length > SCRIPT_LIMITS.sourceBytes)
-      return errorReply(
+      return limitReply(
         `ERR a script can have at most ${formatSize(SCRIPT_LIMITS.sourceBytes)}; pass data as arguments`,
       );
     const sha = this.#parts.sha1(source);
@@ -158,17 +169,15 @@ export class Scripts {
         return outcome;
       case 'invalid':
         this.#cache.delete(sha);
-        return failed(`ERR Error compiling script (new function): ${outcome.message}`);
+        return failed(errorReply(`ERR Error compiling script (new function): ${outcome.message}`));
       case 'stopped':
         return this.#stopped(outcome.reason);
       case 'ended':
         for (const line of outcome.logs) this.#log(sha, line);
         try {
-          return {
-            kind: 'done',
-            reply: decodeScriptReply(outcome.reply),
-            changes: outcome.changes,
-          };
+          const reply = decodeScriptReply(outcome.reply);
+          if (outcome.isRefused && isErrorReply(reply)) return failed(limitReply(reply.text));
+          return { kind: 'done', reply, changes: outcome.changes };
         } catch (error) {
           if (!(error instanceof MalformedFields)) throw error;
           this.#parts.log.error('a script returned a malformed result', { script: sha });
@@ -179,7 +188,7 @@ export class Scripts {
 
   #stopped(reason: StopReason): ScriptResult {
     this.#stops.get(reason)?.inc();
-    return failed(STOPS[reason]);
+    return failed(limitReply(STOPS[reason]));
   }
 
   #log(sha: string, { level, text }: ScriptLog): void {
@@ -194,6 +203,6 @@ function nameOf(sha: Uint8Array): string {
   return sha.length === SHA_LENGTH ? byteText(sha).toLowerCase() : '';
 }
 
-function failed(text: string): ScriptResult {
-  return { kind: 'done', reply: errorReply(text), changes: [] };
+function failed(reply: ErrorReply): ScriptResult {
+  return { kind: 'done', reply, changes: [] };
 }

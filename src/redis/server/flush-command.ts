@@ -1,12 +1,14 @@
 import { expected, KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import type { ClientRequest } from '../../core/operations.js';
+import type { ClientRequest, ClientResult } from '../../core/operations.js';
 import type { ScannedKey } from '../../core/scan/scan-messages.js';
 import { highestOf } from '../../core/version/hlc.js';
 import { originOf } from '../../core/version/origin.js';
 import { compareVersions } from '../../core/version/version.js';
+import { pause } from '../../env/pause.js';
 import { SYNTAX_ERROR, wordOf } from '../data/commands/arguments.js';
 import { failureReply } from '../data/failure-reply.js';
+import { FLUSH_MARK, markRequest } from '../data/flush-mark.js';
 import type { Release } from '../data/lane.js';
 import { execute, readRequest, transactRequest } from '../data/requests.js';
 import { errorReply, OK, type Reply } from '../reply.js';
@@ -32,17 +34,21 @@ export async function flush(call: Call, which: 'selected' | 'all'): Promise<Repl
   const names = new Set([listener.namespaces[client.database]!, ...existing]);
   // All roles are checked, and all times fixed, before the first delete.
   const databases = await Promise.all([...names].map((name) => KeyPages.open(call, 'write', name)));
-  const cutsMs = await Promise.all(databases.map((pages) => pages.cutMs()));
+  await Promise.all(databases.map((pages) => pages.cutMs()));
   const stale = call.staleness();
   if (stale !== undefined) throw stale;
-  const progress: Progress = { deleted: 0, error: undefined };
+  const progress: Progress = { deleted: 0, isMarked: false, error: undefined };
   try {
+    const cutsMs = await Promise.all(databases.map((pages) => begin(call, pages, progress)));
+    const late = call.staleness();
+    if (late !== undefined) throw late;
+    if (progress.isMarked) await pause(listener.clock, FLUSH_MARK.cacheMs);
     for (const [index, pages] of databases.entries())
       await empty(call, { pages, cutMs: cutsMs[index]! }, progress);
     return OK;
   } catch (thrown) {
     const error = expected(thrown);
-    if (progress.deleted === 0) return failureReply(error);
+    if (progress.deleted === 0 && !progress.isMarked) return failureReply(error);
     return errorReply(
       `ERR ${error.code} partly applied: deleted ${progress.deleted} keys, then ${error.message}`,
     );
@@ -53,6 +59,8 @@ export async function flush(call: Call, which: 'selected' | 'all'): Promise<Repl
 
 interface Progress {
   deleted: number;
+  /** Other listeners may be deleting old content. */
+  isMarked: boolean;
   error: KvError | undefined;
 }
 
@@ -63,17 +71,38 @@ interface Cut {
 }
 
 /**
- * Scans until a pass finds nothing old, because old content can be copied to a key that a pass has
- * left behind. In `lww` mode no command copies. @throws KvError
+ * Sets the mark of a database whose clocks have just been cut, so that its version is above all earlier
+ * writes. Returns a second cut, which is not below the mark. @throws KvError
+ */
+async function begin(call: Call, pages: KeyPages, progress: Progress): Promise<number> {
+  if (pages.mode === 'serial') {
+    const result = await send(call, markRequest(pages.database.namespace, 'begins'));
+    progress.isMarked ||= !(result instanceof KvError);
+    if (result instanceof KvError) throw result;
+  }
+  return await pages.cutMs();
+}
+
+/**
+ * Scans at least twice, and until a pass finds nothing old. A commit that was under way before the mark
+ * can still move old content behind the first pass. In `lww` mode no command copies. @throws KvError
  */
 async function empty(call: Call, cut: Cut, progress: Progress): Promise<void> {
   const { pages, cutMs } = cut;
   const isLww = pages.mode === 'lww';
   const isOld = ({ version }: ScannedKey): boolean =>
     (isLww ? version.ms : originOf(version)) <= cutMs;
+  let markedMs = -Infinity;
+  const renewMark = async (): Promise<void> => {
+    const nowMs = call.listener.clock.monotonicMs();
+    if (pages.mode !== 'serial' || nowMs - markedMs < FLUSH_MARK.renewMs) return;
+    markedMs = nowMs;
+    await send(call, markRequest(pages.database.namespace, 'continues'));
+  };
   for (let pass = 0; pass < PASSES_MAX; pass++) {
     let hasFound = false;
     for await (const { entries } of pages.all()) {
+      await renewMark();
       const older = entries.filter(isOld);
       hasFound ||= older.length > 0;
       while (older.length > 0) {
@@ -82,7 +111,7 @@ async function empty(call: Call, cut: Cut, progress: Progress): Promise<void> {
         if (progress.error !== undefined) throw progress.error;
       }
     }
-    if (isLww || !hasFound) return;
+    if (isLww || (pass > 0 && !hasFound)) return;
   }
   throw new KvError('KV_UNAVAILABLE', 'other clients kept moving old values; repeat the command');
 }
@@ -120,14 +149,9 @@ async function remove(call: Call, request: ClientRequest, progress: Progress): P
  * the delete's version as too old. It then gets the lowest that they accept, once a read has shown
  * that the key is still old.
  */
-async function deleteOld(
-  { client, listener }: Call,
-  first: ClientRequest,
-): Promise<boolean | KvError> {
-  const send = (request: ClientRequest) =>
-    execute(client.access, request, listener.settings.timeoutMs);
+async function deleteOld(call: Call, first: ClientRequest): Promise<boolean | KvError> {
   for (let restamps = 0, request = first; ; restamps++) {
-    const result = await send(request);
+    const result = await send(call, request);
     if (!(result instanceof KvError)) return true;
     if (result.code === 'KV_CONDITION_FAILED') return false;
     const floor = result.supersededBy;
@@ -135,9 +159,13 @@ async function deleteOld(
       return result;
     // Any other version is that of a later write.
     if (compareVersions(floor, highestOf(floor.ms)) !== 0) return false;
-    const read = await send(readRequest('exists', first.namespace, first.key));
+    const read = await send(call, readRequest('exists', first.namespace, first.key));
     if (read instanceof KvError) return read;
     if (read.version === undefined || read.version.ms > (first.version?.ms ?? 0)) return false;
     request = { ...first, version: highestOf(floor.ms + 1) };
   }
+}
+
+function send({ client, listener }: Call, request: ClientRequest): Promise<ClientResult | KvError> {
+  return execute(client.access, request, { remainingMs: listener.settings.timeoutMs });
 }

@@ -41,7 +41,6 @@ function accessOf(security: RouterSecurity, router: Router, caller: RouterCaller
     mayRead: (namespace) => caller.mayRead(namespace),
     idOf: (namespace) => namespaceIdIn(router.slow.namespaces, namespace),
     modeOf: (namespace) => router.modeOf(namespace),
-    hasWideTransactions: () => router.dispatcher.ring.map?.hasWideTransactions ?? true,
     openNamespace: (name, { create }) => openNamespace(router, name, create),
     close: security.onReview(() => {
       if (!caller.isAccepted()) ending.abort();

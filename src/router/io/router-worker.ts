@@ -156,16 +156,15 @@ export class RouterWorker {
   async drain(): Promise<void> {
     const server = this.#server;
     const areConnected = (): boolean => server.listener.connections().length > 0;
-    let isRedisDraining = false;
+    let redisDrained: Promise<void> | undefined;
     const leave = (): void => {
       server.leave();
-      isRedisDraining = this.#redis !== undefined;
-      void this.#redis?.drain().finally(() => {
-        isRedisDraining = false;
-      });
+      redisDrained = this.#redis?.drain();
     };
-    const areWaiting = (): boolean => isRedisDraining || server.isBusy();
+    const areWaiting = (): boolean => server.isBusy();
     await this.#router.drain({ leave, areConnected, areWaiting }, this.#config.drainDelayMs);
+    // A Redis client would send a transaction again that may have applied. That drain has its own limit.
+    await redisDrained;
     server.end();
     const { signal } = new AbortController();
     for (let ms = 0; ms < CLOSE_MS && areConnected(); ms += CLOSE_STEP_MS)

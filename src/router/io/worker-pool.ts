@@ -4,6 +4,7 @@ import { KvError } from '../../core/errors.js';
 import type { Clock } from '../../env/clock.js';
 import { TaskGroup } from '../../env/task-group.js';
 import { within } from '../../env/within.js';
+import { LARGEST_JOB_MS } from '../../redis/data/data-limits.js';
 import { SystemClock } from '../../host/system-clock.js';
 import { PrometheusMetrics } from '../../server/metrics/prometheus-metrics.js';
 import { reportDroppedLines } from '../../server/process/process-log.js';
@@ -118,7 +119,9 @@ export class WorkerPool implements Workers {
     for (const member of this.#members)
       if (member.status === undefined) member.worker.process.kill('SIGKILL');
       else send(member, { kind: 'drain' });
-    const maxMs = this.#config.drainDelayMs + drainMs - drainDelayMs + EXIT_MS;
+    const { listen, timeoutMs } = this.#config.redis;
+    const redisMs = listen === undefined ? 0 : timeoutMs + LARGEST_JOB_MS;
+    const maxMs = this.#config.drainDelayMs + drainMs - drainDelayMs + redisMs + EXIT_MS;
     await within(this.#clock, maxMs, this.#allExited());
     await this.#stop();
   }

@@ -39,7 +39,7 @@ function withSlowKey(listener = new MemoryListener(cluster, 'n1', { isUnordered:
     const access = listener.openAccess();
     const execute: CallerAccess['execute'] = (request, ms, done) => {
       started.push(textOf(request.key));
-      const run = (): void => access.execute(request, ms, done);
+      const run = (): void => void access.execute(request, ms, done);
       if (waiting !== undefined && textOf(request.key) === 'slow') waiting.push(run);
       else run();
     };

@@ -1,10 +1,15 @@
 import { describe, expect, it } from 'vitest';
 import type { KvClient } from '../../../src/client/client.js';
+import { isFlushMark } from '../../../src/core/redis-databases.js';
+import { tokenOf } from '../../../src/core/ring/token.js';
 import type { CallerAccess } from '../../../src/env/caller-access.js';
+import { readRequest } from '../../../src/redis/data/requests.js';
+import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 import { Deferred } from '../../../src/stdx/deferred.js';
 import { BootedCluster, withLittleUpkeep } from '../../support/cluster/booted-cluster.js';
+import { FeedCluster, SHOP } from '../../support/feed/feed-cluster.js';
 import { overriding } from '../../support/overriding.js';
-import { addNamespace } from '../../support/redis/data-stage.js';
+import { addNamespace, DataStage } from '../../support/redis/data-stage.js';
 import { MemoryListener } from '../../support/redis/memory-client.js';
 
 const sets = (prefix: string, value: string): string[] =>
@@ -35,8 +40,10 @@ describe.each(['serial', 'lww'] as const)('a flush in %s mode', (mode) => {
       const access = listener.openAccess();
       const [deleting, written] = [new Deferred<void>(), new Deferred<void>()];
       const execute: CallerAccess['execute'] = (...call) => {
+        if (isFlushMark(call[0].key)) return access.execute(...call);
         deleting.resolve();
         void written.promise.then(() => access.execute(...call));
+        return undefined;
       };
       const flusher = listener.connect(() => overriding(access, { execute }));
       flusher.send(['FLUSHALL']);
@@ -66,7 +73,10 @@ describe('a flush of busy keys', () => {
   /** A Redis command, or calls of the library. */
   type Step = string | ((kv: KvClient) => Promise<void>);
 
-  /** Runs commands after the flush has begun, and before its first scan or its first delete. */
+  /**
+   * Runs commands after the flush has begun, and before its first scan or its first delete. They do not
+   * see its mark, like those that were under way before it.
+   */
   async function flushAround(before: 'scan' | 'execute', commands: readonly Step[]) {
     const cluster = await BootedCluster.of(3, 1, withLittleUpkeep);
     await addNamespace(cluster, { name: 'redis' });
@@ -77,7 +87,10 @@ describe('a flush of busy keys', () => {
     const [reached, written] = [new Deferred<void>(), new Deferred<void>()];
     const wait = (): Promise<void> => (reached.resolve(), written.promise);
     const delayed: Pick<CallerAccess, typeof before> = {
-      execute: (...call) => void wait().then(() => access.execute(...call)),
+      execute: (request, ms, done) =>
+        isFlushMark(request.key)
+          ? access.execute(readRequest('exists', 'redis', request.key), ms, done)
+          : void wait().then(() => access.execute(request, ms, done)),
       scan: async (request, ms) => {
         if (before === 'scan' && request.olderThanMs === undefined) await wait();
         return await access.scan(request, ms);
@@ -126,6 +139,50 @@ describe('a flush of busy keys', () => {
     ]);
     expect(left).toEqual(['{t}1', '{t}new']);
   });
+});
+
+describe('a flush of a value that another listener keeps moving across tags', () => {
+  it.each<[string, (from: string, to: string) => string[]]>([
+    ['RENAME', (from, to) => [`RENAME ${from} ${to}`]],
+    ['COPY and DEL', (from, to) => ['MULTI', `COPY ${from} ${to}`, `DEL ${from}`, 'EXEC']],
+  ])('deletes it, if %s moves it between any two pages', async (_, linesOf) => {
+    const cluster = await BootedCluster.of(3, 1, (one) => {
+      withLittleUpkeep(one);
+      one.finishUpgrade();
+    });
+    await addNamespace(cluster, { name: 'redis' });
+    const names = ['a', 'b'].sort((x, y) => tokenOf(utf8Encode(x)) - tokenOf(utf8Encode(y)));
+    const [low, high] = names as [string, string];
+    const mover = new DataStage(cluster, { node: 'n2' }).connect();
+    await mover.pipeline(`SET ${low} old`, ...linesOf(low, high));
+    const listener = new MemoryListener(cluster, 'n1');
+    const access = listener.openAccess();
+    // The value is at the high key while the low one is read, and the other way round.
+    const scan: CallerAccess['scan'] = async (request, ms) => {
+      if (request.olderThanMs !== undefined) return await access.scan(request, ms);
+      const before = await access.scan(request, ms);
+      await mover.start(...linesOf(high, low));
+      const after = await access.scan(request, ms);
+      await mover.start(...linesOf(low, high));
+      const entries = [
+        ...before.entries.filter(({ key }) => utf8Decode(key) !== high),
+        ...after.entries.filter(({ key }) => utf8Decode(key) === high),
+      ];
+      return { ...before, entries };
+    };
+    expect(await listener.connect(() => overriding(access, { scan })).call('FLUSHDB')).toBe('+OK');
+    expect(await mover.call('EXISTS a b')).toBe(0);
+    await mover.pipeline(`SET ${low} new`, ...linesOf(low, high));
+    expect(await mover.call(`GET ${high}`)).toBe('new');
+  });
+});
+
+it('the change feed shows only the deletions of a flush, and not its mark', async () => {
+  const cluster = await FeedCluster.withFeed(3, { mode: 'serial' });
+  const client = new MemoryListener(cluster, 'n1', SHOP).connect();
+  const cursor = await cluster.mark();
+  expect(await client.pipeline(['SET a 1', 'FLUSHDB'])).toEqual(['+OK', '+OK']);
+  expect(new Set((await cluster.read({ cursor })).keys)).toEqual(new Set(['a']));
 });
 
 it('a flush in lww mode goes on after the nodes refuse versions as old as its start', async () => {

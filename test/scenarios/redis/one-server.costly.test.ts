@@ -97,6 +97,27 @@ describe('commands on any keys', () => {
     expect(reply).toEqual(['new', null, null, null, 'new']);
   });
 
+  it.each(['MULTI', 'pipeline'])(
+    'count a time to live from the commit of a slow %s',
+    async (how) => {
+      const stage = new DataStage(cluster);
+      stage.route = (request, send) => delay(isWrite(request) ? 1_000 : 0).then(send);
+      const client = stage.connect();
+      const lines = [
+        'INCR t1',
+        'PEXPIRE t1 500',
+        'SET t2 v PX 500',
+        'RENAME t2 t3',
+        'GETEX t1 PX 400',
+      ];
+      await client.call('DEL t1 t3');
+      if (how === 'MULTI') await client.transaction(...lines);
+      else await client.pipeline('GET t0', ...lines);
+      const left = (await client.transaction('PTTL t1', 'PTTL t3')) as number[];
+      expect(Math.min(...left)).toBeGreaterThan(350);
+    },
+  );
+
   it('get more time if they have many keys, and the next command keeps its own', async () => {
     const stage = new DataStage(cluster);
     stage.route = (request, send) => delay(isWrite(request) ? 2_700 : 0).then(send);
@@ -213,18 +234,11 @@ describe('beside the increments of another listener', () => {
 });
 
 describe('without transactions across partitions', () => {
-  it('an unfinished upgrade runs sets, reads and deletes by partition, and refuses the rest', async () => {
-    const upgrading = await BootedCluster.of(1);
-    await addNamespace(upgrading, { name: 'redis' });
-    const client = new DataStage(upgrading).connect();
+  it('lww mode runs sets, reads and deletes by partition', async () => {
+    const client = new DataStage(cluster).connect('default');
     const many = `MSET ${numbered(130, (i) => `{t}${i} v`).join(' ')}`;
     const lines = ['MSET a 1 b 2 a 3', 'MGET b  c a', many, 'EXISTS a a {t}129', 'DEL a b a c'];
     expect(await client.pipeline(...lines)).toEqual(['OK', ['2', null, null, '3'], 'OK', 3, 2]);
-    expect(await client.transaction('MSET a 1 b 2', 'EXPIREAT b 99999999999')).toEqual(['OK', 1]);
-    const refused = error('ERR KV_USAGE not applied: .*kv cluster upgrade --finish');
-    expect(await client.call('RENAME a b')).toEqual(refused);
-    expect(await client.transaction('SET a 5', 'DEL b')).toEqual(refused);
-    expect(await client.call('MGET a b')).toEqual(['1', '2']);
   });
 
   it('lww mode says when only some keys were written', async () => {

@@ -16,8 +16,9 @@ async function slowListener(lateMs: number) {
   const listener = new MemoryListener(cluster, 'n1', { clock: overriding(process, { after }) });
   const access = listener.openAccess();
   const processor = new SharedProcessor(process, 50);
-  const execute: CallerAccess['execute'] = (request, ms, done) =>
-    processor.run(ms, (error) => (error ? done(error) : access.execute(request, ms, done)));
+  const execute: CallerAccess['execute'] = (request, ms, done) => {
+    processor.run(ms, (error) => (error ? done(error) : void access.execute(request, ms, done)));
+  };
   await cluster.scheduler.advance(3_000);
   const connect = () => listener.connect(() => overriding(listener.openAccess(), { execute }));
   return { cluster, connect };

@@ -84,7 +84,6 @@ export class DataStage {
       mayRead: (namespace) => real.mayRead(namespace),
       idOf: (namespace) => real.idOf(namespace),
       modeOf: (namespace) => real.modeOf(namespace),
-      hasWideTransactions: () => real.hasWideTransactions(),
       openNamespace: (namespace, how) => real.openNamespace(namespace, how),
       close: () => real.close(),
     };

@@ -1,9 +1,35 @@
+import { createHash } from 'node:crypto';
 import type { Entry } from '../../../src/redis/data/key-draft.js';
+import { LuaShifts, type LuaResponse } from '../../../src/redis/io/lua-shifts.js';
+import { LuaVm } from '../../../src/redis/io/lua-vm.js';
+import { packJob } from '../../../src/redis/io/packed-job.js';
 import { ReplyWriter, type Protocol } from '../../../src/redis/reply-writer.js';
 import { isErrorReply, type Reply } from '../../../src/redis/reply.js';
-import type { Scripts } from '../../../src/redis/scripts/scripts.js';
+import type { ScriptJob, ScriptOutcome } from '../../../src/redis/scripts/script-runner.js';
+import { Scripts } from '../../../src/redis/scripts/scripts.js';
 import { byteText } from '../../../src/stdx/byte-text.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
+import { realEnv } from '../rpc/grpc-fixtures.js';
+
+const vm = new LuaVm();
+export const sha1 = (source: Uint8Array | string): string =>
+  createHash('sha1').update(source).digest('hex');
+
+/** Scripts that run on the test's own thread. */
+export function scriptsWithin(limitMs = 60_000): Scripts {
+  const runner = {
+    run: (job: ScriptJob) =>
+      new Promise<ScriptOutcome>((resolve) => {
+        const request = { id: 1, client: 1, sentNs: process.hrtime.bigint(), job: packJob(job) };
+        const send = (response: LuaResponse): void => {
+          if (response !== 'resend') resolve(response.outcome);
+        };
+        new LuaShifts(vm, { receive: () => undefined, send }, limitMs).work(request);
+      }),
+    close: () => Promise.resolve(),
+  };
+  return new Scripts({ ...realEnv(), runner, sha1 });
+}
 
 interface RunOptions {
   readonly protocol?: Protocol;

@@ -1,5 +1,5 @@
 import { equalBytes } from '../../../stdx/bytes.js';
-import { errorReply, OK, type Reply } from '../../reply.js';
+import { errorReply, limitReply, OK, type Reply } from '../../reply.js';
 import type { Args } from '../command.js';
 import type { KeyDraft } from '../key-draft.js';
 import { isHash } from '../stored-value.js';
@@ -49,7 +49,7 @@ export function copy(draft: KeyDraft, args: Args): Reply {
   const options = args.slice(3).map(wordOf);
   const at = options.findIndex((option) => option !== 'replace');
   if (options[at] === 'db' && at + 1 < options.length)
-    return errorReply('ERR the DB option is not supported: copy within one database');
+    return limitReply('ERR the DB option is not supported: copy within one database');
   if (at >= 0) return SYNTAX_ERROR;
   if (equalBytes(args[1]!, args[2]!))
     return errorReply('ERR source and destination objects are the same');

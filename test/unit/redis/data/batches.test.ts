@@ -169,6 +169,11 @@ describe('a transaction', () => {
       ['SET', '{x}big', TOO_LARGE],
       'ERR KV_VALUE_TOO_LARGE not applied',
     ],
+    ['a key that is too long', `SET ${'k'.repeat(2_049)} v`, 'ERR KV_KEY_INVALID not applied'],
+    ['an empty key', ['INCR', ''], 'ERR KV_KEY_INVALID not applied'],
+    ['a full hash', ['HSET', '{x}h', 'f', TOO_LARGE], 'ERR KV_VALUE_TOO_LARGE not applied'],
+    ['a string that grows too long', 'SETRANGE {x}s 9000000 x', 'ERR KV_VALUE_TOO_LARGE'],
+    ['an option that kv lacks', 'COPY {x}n {x}m DB 1', 'ERR the DB option'],
     [
       'too many keys',
       `MSET ${numbered(10_000, (i) => `x${i} v`).join(' ')}`,

@@ -1,33 +1,7 @@
-import { createHash } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
-import { LuaShifts, type LuaResponse } from '../../../../src/redis/io/lua-shifts.js';
-import { LuaVm } from '../../../../src/redis/io/lua-vm.js';
-import { packJob } from '../../../../src/redis/io/packed-job.js';
-import type { ScriptJob, ScriptOutcome } from '../../../../src/redis/scripts/script-runner.js';
-import { Scripts } from '../../../../src/redis/scripts/scripts.js';
+import type { Scripts } from '../../../../src/redis/scripts/scripts.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
-import { evaluate } from '../../../support/redis/script-runs.js';
-import { realEnv } from '../../../support/rpc/grpc-fixtures.js';
-
-const vm = new LuaVm();
-const sha1 = (source: Uint8Array | string): string =>
-  createHash('sha1').update(source).digest('hex');
-
-/** Scripts that run on the test's own thread. */
-function scriptsWithin(limitMs = 60_000): Scripts {
-  const runner = {
-    run: (job: ScriptJob) =>
-      new Promise<ScriptOutcome>((resolve) => {
-        const request = { id: 1, client: 1, sentNs: process.hrtime.bigint(), job: packJob(job) };
-        const send = (response: LuaResponse): void => {
-          if (response !== 'resend') resolve(response.outcome);
-        };
-        new LuaShifts(vm, { receive: () => undefined, send }, limitMs).work(request);
-      }),
-    close: () => Promise.resolve(),
-  };
-  return new Scripts({ ...realEnv(), runner, sha1 });
-}
+import { evaluate, scriptsWithin, sha1 } from '../../../support/redis/script-runs.js';
 
 const scripts = scriptsWithin();
 const run = (source: string, protocol: 2 | 3 = 2) =>
