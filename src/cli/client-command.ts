@@ -19,8 +19,6 @@ import { LOGIN_FLAGS } from './security/login-flags.js';
 import type { SharedConnection, ShellStart } from './shell/shared-connection.js';
 import { variableNotes } from './variables.js';
 
-const NOTICE_MS = 5_000;
-
 export type ConnectionFlags = Interfaces.InferredFlags<typeof CONNECTION_FLAGS>;
 
 /** A command that connects to a running cluster and always closes the connection. */
@@ -44,8 +42,6 @@ export abstract class ClientCommand extends BaseCommand {
   /** The flags on the command line that choose the cluster and the login. */
   protected connectionFlags: GivenFlags = {};
   #endpointsNamed = true;
-  /** When the wait after the first notice ends. */
-  #noticeEndMs: number | undefined;
   #destination: Destination = { endpoint: undefined, login: {} };
   #security: Promise<SecurityOptions> | undefined;
   /** The shell's connection, unless the command's flags choose another. */
@@ -135,9 +131,7 @@ export abstract class ClientCommand extends BaseCommand {
         await report();
         throw new Interrupted('');
       }
-      const isHeldBack =
-        error instanceof Interrupted && performance.now() < (this.#noticeEndMs ?? 0);
-      throw isHeldBack ? new Interrupted('that change was not made') : error;
+      throw error;
     } finally {
       if (shared === undefined) client.close();
     }
@@ -198,23 +192,6 @@ export abstract class ClientCommand extends BaseCommand {
     return {
       clusterChoice: this.#endpointsNamed ? 'majority' : 'first',
       onWarning: ({ code, message }) => this.warnOnce({ code, message }),
-      // A prompt would stop a script that runs on a terminal, so a person gets a moment instead.
-      onNotice: ({ code, message }, isMutation) => {
-        const waits =
-          isMutation &&
-          this.#noticeEndMs === undefined &&
-          process.stderr.isTTY &&
-          !this.wantsJson &&
-          !this.quiet;
-        this.#noticeEndMs ??= performance.now() + (waits ? NOTICE_MS : 0);
-        this.warnOnce({
-          code,
-          message: waits
-            ? `${message}; press Ctrl-C within ${NOTICE_MS / 1000} s to cancel`
-            : message,
-        });
-        return waits ? NOTICE_MS : 0;
-      },
     };
   }
 

@@ -3,13 +3,11 @@ import { GrpcClientTransport } from '../client/grpc/grpc-client-transport.js';
 import { systemEnv } from '../client/grpc/system-env.js';
 import type { ClientOptions } from '../client/options.js';
 import type { Endpoint } from '../client/transport.js';
-import type { OnNotice } from '../core/releases.js';
 import { COMMAND_AGENT } from '../core/command-agent.js';
 import type { LoadedLogin } from './security/login-flags.js';
 
-/** What a client does if its endpoints belong to different clusters, or a change ends the way back. */
+/** What a client does if its endpoints belong to different clusters. */
 export type ClusterOptions = Pick<ClientOptions, 'clusterChoice' | 'onWarning'> & {
-  readonly onNotice?: OnNotice | undefined;
   readonly overrides?: Pick<ClientOptions, 'routing' | 'dc' | 'rack' | 'failFast' | 'direct'>;
 };
 
@@ -35,7 +33,6 @@ export function connect(
     transport: new GrpcClientTransport(env, {
       agent: COMMAND_AGENT,
       dialMs: options.dialTimeoutMs,
-      onNotice: options.onNotice,
       onWarning: options.onWarning,
       loadTls:
         files &&

@@ -54,7 +54,7 @@ export default class Dashboard extends ClientCommand {
     const security = await this.security();
     const source = new DashboardSource(
       this.endpoints(),
-      (endpoints, onWarning, onNotice) =>
+      (endpoints, onWarning) =>
         connect({
           endpoints,
           dialTimeoutMs: flags['dial-timeout'],
@@ -62,7 +62,6 @@ export default class Dashboard extends ClientCommand {
           security,
           clusterChoice: this.clusterOptions().clusterChoice,
           onWarning,
-          onNotice,
         }),
       this.config,
     );

@@ -130,7 +130,7 @@ To bring back a whole cluster in its old shape, start its nodes with --restore i
     const { withBackup } = await import('../restore/io/open-backup.js');
     await withBackup(request, async (source) => {
       const { connect } = await import('../cli/connect.js');
-      const { onWarning, onNotice, clusterChoice } = this.clusterOptions();
+      const { onWarning, clusterChoice } = this.clusterOptions();
       const security = await this.security();
       const limits = { dialTimeoutMs: flags['dial-timeout'], timeoutMs: flags.timeout };
       // The default endpoints are on this machine, so more connections would gain nothing.
@@ -141,7 +141,7 @@ To bring back a whole cluster in its old shape, start its nodes with --restore i
         const own = count === 1 ? endpoints : [...endpoints.slice(at), ...endpoints.slice(0, at)];
         return { endpoints: own, security, clusterChoice, ...limits };
       });
-      const clients = connections.map((options) => connect({ onWarning, onNotice, ...options }));
+      const clients = connections.map((options) => connect({ onWarning, ...options }));
       const pinned = { ...request, id: source.id, share: source.share };
       const jobs = new RestoreJobs({ request: pinned, connections });
       try {

@@ -361,8 +361,6 @@ export interface AdminCall {
   readonly by?: Author | undefined;
   /** Absent for an anonymous client. */
   readonly login?: VerifiedLogin | undefined;
-  /** See `Requester`. */
-  readonly wantsNotice?: boolean | undefined;
 }
 
 export type MetaReply =

@@ -71,14 +71,6 @@ export function refuseOlderRelease(who: string, release: string): KvError | unde
   return earlier && refuseOlder(who, earlier.metadata);
 }
 
-/**
- * Whether the error is a notice: the node has not made the change yet, so that the caller can first
- * warn that it rules out a return to an earlier release.
- */
-export function isNotice(error: unknown): error is KvError {
-  return error instanceof KvError && error.code === 'KV_NO_WAY_BACK';
-}
-
 /** Says which releases can no longer be returned to once a format rises, if there are any. */
 export function wayBackNotice(
   kind: 'metadata' | 'data',
@@ -94,9 +86,3 @@ export function wayBackNotice(
   const releases = lost.length === 1 ? newest.release : `${newest.release} or earlier`;
   return `after this change, you cannot downgrade to kv ${releases}, which cannot read ${kind} format ${to}`;
 }
-
-/**
- * Receives the notice that a change rules out a return to an earlier release. It returns the
- * milliseconds after which the client sends the call again, unless the client closes first.
- */
-export type OnNotice = (notice: KvError, isMutation: boolean) => number;

@@ -3,13 +3,10 @@ import type { ClaimedCaller } from '../core/security/routed-caller.js';
 
 /** The request header in which a router names its client: the address, a space and the proof. */
 const CALLER_HEADER = 'kv-caller-bin';
-/** The request header that asks for KV_NO_WAY_BACK instead of a change that ends the way back. */
-export const NOTICE_HEADER = 'kv-notice';
 
 /** A method, and the client for whom a router calls it. */
 export interface RoutedMethod<Q, R> extends MethodDefinition<Q, R> {
   readonly caller?: ClaimedCaller | undefined;
-  readonly wantsNotice?: boolean;
 }
 
 export function setClaim(headers: Metadata, { address, key }: ClaimedCaller): void {

@@ -16,7 +16,7 @@ import { METADATA_FORMAT } from '../core/metadata/cluster-metadata.js';
 import { NoResponse } from '../core/no-response.js';
 import type { Clock, Timer } from '../env/clock.js';
 import { formatAddress, type Address } from '../stdx/address.js';
-import { NOTICE_HEADER, setClaim, type RoutedMethod } from './caller-header.js';
+import { setClaim, type RoutedMethod } from './caller-header.js';
 import { CHANNEL_OPTIONS, CLUSTER_HEADER } from './channel-options.js';
 import {
   answerLost,
@@ -201,7 +201,6 @@ export class Connection {
     // gRPC's own deadline would ignore the clock, and expire before a buffered reply is read.
     const headers = this.#headers();
     if (method.caller !== undefined) setClaim(headers, method.caller);
-    if (method.wantsNotice === true) headers.set(NOTICE_HEADER, '1');
     if (timeoutMs <= HEADER_MAX_MS)
       headers.set('grpc-timeout', `${Math.max(1, Math.ceil(timeoutMs))}m`);
     return new Promise((resolve, reject) => {

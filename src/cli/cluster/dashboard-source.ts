@@ -12,7 +12,6 @@ import type { LatencyQuery, LatencyView } from '../../core/latency/latency-views
 import { userNamespaces } from '../../core/metadata/restart-lease.js';
 import type { Sibling } from '../../core/operations.js';
 import type { TopologyView } from '../../core/rebalance/topology-views.js';
-import type { OnNotice } from '../../core/releases.js';
 import type { EventView, WatchTick } from '../../core/views/event-views.js';
 import type { HintsAction, HintsDone } from '../../core/views/hint-views.js';
 import type { JobView, NodeJobs } from '../../core/views/job-views.js';
@@ -38,11 +37,7 @@ import { fetchOwners } from '../ring/fetch-owners.js';
 import { requireOperator, runEmbedded } from './embedded-command.js';
 import { FollowedFeed } from './followed-feed.js';
 
-type Connect = (
-  endpoints: readonly Endpoint[],
-  onWarning: (warning: KvError) => void,
-  onNotice: OnNotice,
-) => KvClient;
+type Connect = (endpoints: readonly Endpoint[], onWarning: (warning: KvError) => void) => KvClient;
 
 /**
  * Feeds the dashboard over gRPC. A request for a specific node may be forwarded, but only that node
@@ -52,8 +47,6 @@ export class DashboardSource implements TickSource {
   readonly #endpoints: readonly Endpoint[];
   readonly #connect: Connect;
   readonly #config: Config | undefined;
-  /** The latest command, which shows notices about its change. */
-  #call: CommandCall | undefined;
   #opened: KvClient | undefined;
   #followed: FollowedFeed | undefined;
   /** A client of the viewed node, for when no endpoint responds. */
@@ -164,7 +157,6 @@ export class DashboardSource implements TickSource {
 
   async command(call: CommandCall, node: SourceNode | undefined): Promise<boolean> {
     assert(this.#config !== undefined, 'the dashboard has the commands');
-    this.#call = call;
     const client = await this.#read(node, (one) => one.describe().then(() => one));
     return await runEmbedded(call, client, this.#config);
   }
@@ -295,11 +287,7 @@ export class DashboardSource implements TickSource {
   }
 
   #open(endpoints: readonly Endpoint[]): KvClient {
-    const onNotice: OnNotice = ({ message }) => {
-      this.#call?.print(`warning: ${message}\n`);
-      return 0;
-    };
-    return this.#connect(endpoints, (warning) => (this.#warning = warning), onNotice);
+    return this.#connect(endpoints, (warning) => (this.#warning = warning));
   }
 }
 

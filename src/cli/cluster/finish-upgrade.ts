@@ -1,5 +1,6 @@
 import type { KvClient } from '../../client/client.js';
 import { waitsForUpgrade } from '../../core/features.js';
+import { wayBackNotice } from '../../core/releases.js';
 import { describedEndpoint } from '../member-endpoint.js';
 import { namesOf, type UpgradeView } from './upgrade-view.js';
 
@@ -15,11 +16,13 @@ export async function finishUpgrade(client: KvClient): Promise<void> {
 }
 
 /**
- * A node of the previous release finishes only the upgrade to its own format, and reports success.
- * @throws KvError KV_PLAN_REFUSED if other nodes wait for a later format
+ * Says which releases the finish would rule out, if any.
+ * @throws KvError KV_PLAN_REFUSED if older nodes remain. Such a node would finish only the upgrade
+ * to its own format, and report success.
  */
-export function checkFinished({ nodes }: UpgradeView): void {
+export function noticeOfFinish({ nodes, formatInUse }: UpgradeView): string | undefined {
   const newest = Math.max(...nodes.map(({ metadataFormat }) => metadataFormat ?? 0));
   const older = namesOf(nodes, ({ metadataFormat }) => (metadataFormat ?? newest) < newest);
   if (older.length > 0) throw waitsForUpgrade(older);
+  return wayBackNotice('metadata', formatInUse ?? 0, newest);
 }

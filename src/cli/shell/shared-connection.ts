@@ -95,7 +95,6 @@ export class SharedConnection {
       ...this.start,
       endpoints,
       onWarning: (warning) => this.#listener.onWarning?.(warning),
-      onNotice: (notice, isMutation) => this.#listener.onNotice?.(notice, isMutation) ?? 0,
     });
   }
 }

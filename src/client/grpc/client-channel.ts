@@ -1,11 +1,8 @@
 import type { MethodDefinition, StatusObject } from '@grpc/grpc-js';
 import { expected, KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { isNotice, type OnNotice } from '../../core/releases.js';
 import type { WatchTick } from '../../core/views/event-views.js';
 import type { Clock } from '../../env/clock.js';
-import { pause } from '../../env/pause.js';
-import type { RoutedMethod } from '../../rpc/caller-header.js';
 import { ConnectionDropped } from '../../rpc/connection-error.js';
 import { Connection, type Target } from '../../rpc/connection.js';
 import type { DialSecurity } from '../../rpc/dial-security.js';
@@ -17,7 +14,6 @@ import { clientClosed } from '../operations/open-calls.js';
 import { pollTicks, type TickPosition } from './poll-ticks.js';
 
 export interface ChannelParts {
-  readonly onNotice?: OnNotice | undefined;
   /** Aborts when the client closes. */
   readonly signal: AbortSignal | undefined;
   /** Rewords the advice in an error for its reader. */
@@ -77,35 +73,12 @@ export class ClientChannel extends Connection implements AdminCaller {
     );
   }
 
-  override unary<Q, R>(method: MethodDefinition<Q, R>, request: Q, timeoutMs: number): Promise<R> {
-    return this.#announced(method, false, (one) => this.#unary(one, request, timeoutMs));
-  }
-
-  override mutate<Q, R>(method: MethodDefinition<Q, R>, request: Q, timeoutMs: number): Promise<R> {
-    return this.#announced(method, true, (one) => this.#mutate(one, request, timeoutMs));
-  }
-
   override errorOf(call: object, status: StatusObject): KvError {
     return this.advise(super.errorOf(call, status));
   }
 
-  #announced<Q, R>(
-    method: MethodDefinition<Q, R>,
-    isMutation: boolean,
-    send: (method: RoutedMethod<Q, R>) => Promise<R>,
-  ): Promise<R> {
-    const { clock, onNotice } = this.#parts;
-    if (onNotice === undefined) return send(method);
-    return send({ ...method, wantsNotice: true }).catch(async (error: unknown) => {
-      if (!isNotice(error)) throw error;
-      await pause(clock, onNotice(error, isMutation), this.#closing.signal);
-      if (this.#closing.signal.aborted) throw clientClosed();
-      return await send(method);
-    });
-  }
-
   /** A unary call is safe to repeat, so it is resent if its connection drops. */
-  #unary<Q, R>(method: MethodDefinition<Q, R>, request: Q, timeoutMs: number): Promise<R> {
+  override unary<Q, R>(method: MethodDefinition<Q, R>, request: Q, timeoutMs: number): Promise<R> {
     const leftMs = this.#countdown(timeoutMs);
     return this.#resending(leftMs, () =>
       this.#watched(method, (counted) => super.unary(counted, request, leftMs())),
@@ -113,7 +86,11 @@ export class ClientChannel extends Connection implements AdminCaller {
   }
 
   /** A mutation cannot be repeated, so a probe first proves that a used connection works. */
-  async #mutate<Q, R>(method: MethodDefinition<Q, R>, request: Q, timeoutMs: number): Promise<R> {
+  override async mutate<Q, R>(
+    method: MethodDefinition<Q, R>,
+    request: Q,
+    timeoutMs: number,
+  ): Promise<R> {
     const leftMs = this.#countdown(timeoutMs);
     if ((this.socket()?.bytesRead ?? 0) > 0) {
       const reply = await this.unary(PROBE, undefined, timeoutMs).catch(expected);

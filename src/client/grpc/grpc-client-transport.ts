@@ -6,7 +6,6 @@ import { COMMAND_AGENT } from '../../core/command-agent.js';
 import type { KvError } from '../../core/errors.js';
 import type { ChangesRequest, ChangesResult } from '../../core/feed/feed-messages.js';
 import type { ClientRequest, ClientResult } from '../../core/operations.js';
-import type { OnNotice } from '../../core/releases.js';
 import type { ScanRequest, ScanResult } from '../../core/scan/scan-messages.js';
 import type { LoginCalls } from '../../core/security/login-calls.js';
 import type { RoutedCaller } from '../../core/security/routed-caller.js';
@@ -42,7 +41,6 @@ const TRANSPORT_OPTIONS = {
   agent: TEXT,
   dialMs: TIMEOUT,
   keepsAdvice: FLAG,
-  onNotice: FUNCTION,
 };
 
 /** The client's gRPC transport: one connection per node, dialled on first use. */
@@ -51,7 +49,6 @@ export class GrpcClientTransport implements ClientTransport {
   readonly operationTracer = OPERATION_CHANNEL;
   readonly #env: StreamEnv & SystemEnv;
   readonly #dialMs: number | undefined;
-  readonly #onNotice: OnNotice | undefined;
   readonly #advise: ChannelParts['advise'];
   readonly #security: DialSecurity;
   readonly #renewal: TlsRenewal;
@@ -68,15 +65,12 @@ export class GrpcClientTransport implements ClientTransport {
       readonly dialMs?: number | undefined;
       /** For a router, whose clients reword the advice in an error themselves. @internal */
       readonly keepsAdvice?: boolean;
-      /** @internal */
-      readonly onNotice?: OnNotice | undefined;
       readonly onWarning?: ((warning: KvError) => void) | undefined;
     } = {},
   ) {
     checkOptions(options, TRANSPORT_OPTIONS);
     this.#env = { ...env, redials: new RedialPacer(env.clock) };
     this.#dialMs = options.dialMs;
-    this.#onNotice = options.onNotice;
     const keepsAdvice = options.keepsAdvice ?? options.agent === COMMAND_AGENT;
     this.#advise = keepsAdvice ? (error) => error : adviseProgram;
     this.#security = { agent: options.agent, ...dialSecurityOf(options) };
@@ -92,7 +86,6 @@ export class GrpcClientTransport implements ClientTransport {
   connect(endpoint: Endpoint, admits?: AdmitsCluster, signal?: AbortSignal): ClientConnection {
     return new GrpcClientConnection(endpoint, this.#env, {
       dialMs: this.#dialMs,
-      onNotice: this.#onNotice,
       security: this.#security,
       renewal: this.#renewal,
       group: this.#group,
@@ -133,7 +126,6 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
     env: StreamEnv & SystemEnv,
     {
       dialMs,
-      onNotice,
       admits,
       group,
       security,
@@ -144,7 +136,6 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
       signal,
     }: Pick<ChannelParts, 'advise' | 'signal'> & {
       readonly dialMs?: number | undefined;
-      readonly onNotice?: OnNotice | undefined;
       readonly admits?: AdmitsCluster | undefined;
       readonly group?: SessionGroup | undefined;
       readonly security: DialSecurity;
@@ -156,7 +147,6 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
     const connection = new ClientChannel(endpoint, {
       clock: env.clock,
       dialMs,
-      onNotice,
       security: () => ({ ...security, tls: renewal.tls }),
       watches,
       advise,

@@ -1,13 +1,16 @@
+import { setTimeout } from 'node:timers/promises';
 import { Flags } from '@oclif/core';
-import { ClientCommand } from '../../cli/client-command.js';
+import { ClientCommand, type ConnectionFlags } from '../../cli/client-command.js';
 import { fetchFormats } from '../../cli/cluster/fetch-formats.js';
-import { checkFinished, finishUpgrade } from '../../cli/cluster/finish-upgrade.js';
+import { finishUpgrade, noticeOfFinish } from '../../cli/cluster/finish-upgrade.js';
 import { renderUpgrade } from '../../cli/cluster/render-upgrade.js';
 import { upgradeView } from '../../cli/cluster/upgrade-view.js';
-import { EXIT } from '../../cli/errors/exit-codes.js';
+import { EXIT, Interrupted } from '../../cli/errors/exit-codes.js';
 import { missingWarnings } from '../../cli/output/envelope.js';
 import { badUsage } from '../../core/errors.js';
 import { quoted } from '../../stdx/nearest.js';
+
+const NOTICE_MS = 5_000;
 
 /** Shows the progress of a rolling upgrade. */
 export default class ClusterUpgrade extends ClientCommand {
@@ -44,10 +47,9 @@ A node is upgraded if it runs the version of this command, or of --to, and no ot
 
   async run(): Promise<void> {
     const { flags } = await this.parse(ClusterUpgrade);
-    if (flags.finish) await this.withClient(flags, finishUpgrade);
+    if (flags.finish) await this.#finish(flags);
     const { status, responses, missing } = await this.withClient(flags, fetchFormats);
     const view = upgradeView(status.nodes, responses, flags.to ?? this.config.version);
-    if (flags.finish) checkFinished(view);
     await this.print({
       cluster: status.cluster,
       viewedFrom: status.viewedFrom,
@@ -57,5 +59,26 @@ A node is upgraded if it runs the version of this command, or of --to, and no ot
       exit: flags.check && !view.complete ? EXIT.belowHealth : undefined,
       text: (options) => renderUpgrade(view, status, options),
     });
+  }
+
+  async #finish(flags: ConnectionFlags): Promise<void> {
+    await this.withClient(flags, async (client, signal) => {
+      const { status, responses } = await fetchFormats(client);
+      const notice = noticeOfFinish(upgradeView(status.nodes, responses, this.config.version));
+      if (notice !== undefined) await this.#warn(notice, signal);
+    }).catch((error: unknown) => {
+      throw error instanceof Interrupted ? new Interrupted('that change was not made') : error;
+    });
+    await this.withClient(flags, finishUpgrade);
+  }
+
+  /** A prompt would stop a script that runs on a terminal, so a person gets a moment instead. */
+  async #warn(notice: string, signal: AbortSignal): Promise<void> {
+    const waits = process.stderr.isTTY && !this.wantsJson && !this.quiet;
+    const message = waits
+      ? `${notice}; press Ctrl-C within ${NOTICE_MS / 1000} s to cancel`
+      : notice;
+    this.warnOnce({ code: 'KV_NO_WAY_BACK', message });
+    if (waits) await setTimeout(NOTICE_MS, undefined, { signal });
   }
 }

@@ -229,8 +229,7 @@ If the local cluster is already running, this command opens its dashboard and le
     const settings = { dialTimeoutMs: undefined, timeoutMs: undefined, security };
     const source = new DashboardSource(
       endpoints,
-      (nodes, onWarning, onNotice) =>
-        connect({ endpoints: nodes, onWarning, onNotice, ...settings }),
+      (nodes, onWarning) => connect({ endpoints: nodes, onWarning, ...settings }),
       this.config,
     );
     try {

@@ -11,11 +11,6 @@ import type { Author } from './security-state.js';
 export interface Requester {
   /** Absent for a node that asks to join. */
   readonly author?: Author | undefined;
-  /**
-   * If true, a change that rules out a return to an earlier release fails with KV_NO_WAY_BACK, so
-   * that the caller can warn of it first.
-   */
-  readonly wantsNotice?: boolean;
   /** Returns the error to reply with, or undefined if this state permits the request. */
   refusalAt(state: ClusterMetadata): KvError | undefined;
 }
@@ -26,10 +21,9 @@ export interface AdmittedCaller extends Requester {
 }
 
 /** Binds a caller to the permission that its call needs. */
-export function admittedCaller(caller: Caller, need: Need, wantsNotice = false): AdmittedCaller {
+export function admittedCaller(caller: Caller, need: Need): AdmittedCaller {
   return {
     caller,
-    wantsNotice,
     get author() {
       return authorOf(caller);
     },

@@ -172,10 +172,7 @@ export class ChangeDriver {
     { change }: MetadataEntry,
   ): Promise<void> {
     const { self: ownId, peers, liveness, log } = this.#options;
-    const notice = await admitFormat({ ownId, peers, liveness }, metadata, {
-      format: formatOf(change),
-      by,
-    });
+    const notice = await admitFormat({ ownId, peers, liveness }, metadata, formatOf(change));
     if (notice !== undefined && ballots === 0)
       log.warn(notice, { code: 'KV_NO_WAY_BACK', change: change.kind, user: by?.author?.user });
   }

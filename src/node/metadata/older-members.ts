@@ -4,7 +4,6 @@ import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
 import type { Hello } from '../../core/messages.js';
 import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { wayBackNotice } from '../../core/releases.js';
-import type { Requester } from '../../core/security/requester.js';
 import type { LivenessService, PeerDirectory } from '../services.js';
 
 /** The dependencies needed to contact other members. */
@@ -19,20 +18,18 @@ interface OtherMembers {
  * downgrade. Every live member must know the format, because a node stops at an entry that it cannot
  * read. Down members are ignored because they may never return. One that returns to a log that it
  * cannot read is refused until it is upgraded.
- * @throws KvError KV_PLAN_REFUSED; KV_NO_WAY_BACK if the requester must confirm that notice first
+ * @throws KvError KV_PLAN_REFUSED
  */
 export async function admitFormat(
   parts: OtherMembers,
   { members, minFormat }: Pick<ClusterMetadata, 'members' | 'minFormat'>,
-  { format, by }: { readonly format: number; readonly by: Requester | undefined },
+  format: number,
 ): Promise<string | undefined> {
   if (format <= minFormat) return undefined;
   const hellos = await liveHellos(parts, members);
   const older = hellos.filter((hello) => hello.format < format).map(({ name }) => name);
   if (older.length > 0) throw waitsForUpgrade(older);
-  const notice = wayBackNotice('metadata', minFormat, format);
-  if (notice !== undefined && by?.wantsNotice === true) throw new KvError('KV_NO_WAY_BACK', notice);
-  return notice;
+  return wayBackNotice('metadata', minFormat, format);
 }
 
 /** Returns the hellos of the other members that respond. */

@@ -2,7 +2,6 @@ import type { EventEmitter } from 'node:events';
 import type { Metadata } from '@grpc/grpc-js';
 import { asKvError, KvError } from '../../core/errors.js';
 import type { AdminCall } from '../../core/messages.js';
-import { isNotice } from '../../core/releases.js';
 import { authorize, authorizeNeed } from '../../core/security/authorize.js';
 import { Caller, type MetadataSource } from '../../core/security/caller.js';
 import { admittedCaller, type AdmittedCaller } from '../../core/security/requester.js';
@@ -14,7 +13,7 @@ import type { ForwardRequest, ForwardResponse } from '../../generated/kv/v1/admi
 import { KvService } from '../../generated/kv/v1/kv.js';
 import { staleInput } from '../../measures/pause-watch.js';
 import { VIEW, type Rule } from '../../rpc/access-rule.js';
-import { claimIn, NOTICE_HEADER } from '../../rpc/caller-header.js';
+import { claimIn } from '../../rpc/caller-header.js';
 import { CLUSTER_HEADER } from '../../rpc/channel-options.js';
 import { assert } from '../../stdx/assert.js';
 import { AdmittedCalls, type AdmittedConnection } from '../login/admitted-calls.js';
@@ -133,7 +132,7 @@ export class AccessGate {
     const { need } = forwardedCallOf(call, caller);
     const refusal = authorizeNeed(caller, need);
     if (refusal !== undefined) throw refusal;
-    return admittedCaller(caller, need, call.wantsNotice);
+    return admittedCaller(caller, need);
   }
 
   /** Logs in a connection of another protocol, with the same checks and limits. @throws KvError */
@@ -224,8 +223,7 @@ export class AccessGate {
       const mayBeStale = pausedMs > 0 && !onlyReads(arrival, requested);
       if (mayBeStale && !deductWait(call, pausedMs, this.#parts.clock.wallMs()))
         throw staleInput(pausedMs);
-      const wantsNotice = arrival.call.metadata.get(NOTICE_HEADER).length > 0;
-      this.#callers.set(arrival.call, admittedCaller(caller, requested.need, wantsNotice));
+      this.#callers.set(arrival.call, admittedCaller(caller, requested.need));
       const admitted = this.admitted.admit(connection, sender);
       if (arrival.respond === undefined) this.#stream(arrival, requested, admitted);
       else this.#unary(arrival, requested, admitted);
@@ -274,15 +272,12 @@ export class AccessGate {
         admitted.pendingCalls -= 1;
         respond?.(error, response);
       };
-      // A notice changes nothing, and the call that follows it is recorded.
-      const recorded = isNotice(error?.cause)
-        ? undefined
-        : observer?.call({
-            ...observed(caller, requested),
-            ...(error === null
-              ? outcomeOf(requested, response)
-              : { error: asKvError(error.cause ?? error) }),
-          });
+      const recorded = observer?.call({
+        ...observed(caller, requested),
+        ...(error === null
+          ? outcomeOf(requested, response)
+          : { error: asKvError(error.cause ?? error) }),
+      });
       if (recorded instanceof Promise) void recorded.finally(onResponse);
       else onResponse();
     });

@@ -1,5 +1,4 @@
 import { afterAll, expect, it, onTestFinished } from 'vitest';
-import { connect } from '../../../src/cli/connect.js';
 import { FINISHED_FORMAT } from '../../../src/core/features.js';
 import { earlierBuild, LAST_RELEASE, RELEASES } from '../../support/processes/earlier-build.js';
 import { startNode, startOtherBuild } from '../../support/processes/real-node.js';
@@ -9,13 +8,11 @@ import { WarmStage } from '../../support/processes/warm-stage.js';
 const stage = new WarmStage();
 afterAll(() => stage.clear());
 
-const FINISH = { values: {}, dryRun: false, finishesUpgrade: true };
-
 it('a command says that it ends the way back before it does, and only then', async () => {
   const launcher = await earlierBuild(RELEASES[LAST_RELEASE]);
   await (await startOtherBuild(stage, 'n1', { launcher, flags: ['--init'] })).process.stop();
   const n1 = await startNode(stage, 'n1');
-  const n2 = await startNode(stage, 'n2', ['--join', n1.ready.listen]);
+  await startNode(stage, 'n2', ['--join', n1.ready.listen]);
   const kv = (line: string) => stage.json([...line.split(' '), '-e', n1.ready.listen]);
   const downgrade = (release: string, possible: string) => ({
     downgrades: expect.arrayContaining([expect.objectContaining({ release, possible })]) as unknown,
@@ -25,22 +22,6 @@ it('a command says that it ends the way back before it does, and only then', asy
     stderr: expect.not.stringContaining('cannot downgrade') as unknown,
   });
 
-  // A client that closes at the notice changes nothing, directly or through another node.
-  for (const target of [n1.client, { ...n2.client, node: 'n2' }]) {
-    const notices: string[] = [];
-    const client = connect({
-      ...{ endpoints: [n1.client], dialTimeoutMs: undefined, timeoutMs: undefined },
-      onNotice: ({ message }) => {
-        notices.push(message);
-        void client.close();
-        return 60_000;
-      },
-    });
-    onTestFinished(() => client.close());
-    await client.describe();
-    await expect(client.askNode(target, (node, ms) => node.settings(FINISH, ms))).rejects.toThrow();
-    expect(notices).toEqual([expect.stringContaining(LAST_RELEASE)]);
-  }
   const terminal = new TerminalSession(
     `node bin/run.js cluster upgrade --finish -e ${n1.ready.listen}`,
   );

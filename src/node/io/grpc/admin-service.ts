@@ -1,7 +1,6 @@
 import type { ServerWritableStream, ServiceDefinition, UntypedHandleCall } from '@grpc/grpc-js';
 import { asKvError, badUsage } from '../../../core/errors.js';
 import type { AdminCall } from '../../../core/messages.js';
-import { isNotice } from '../../../core/releases.js';
 import { authorOf } from '../../../core/security/caller.js';
 import {
   AdminService,
@@ -36,15 +35,11 @@ export function addAdminService(env: ClientServiceEnv): Watches {
     ...Object.fromEntries(handlers),
     forward: unary(
       env,
-      async (
-        { node, ...call }: ForwardRequest,
-        ms,
-        { caller, wantsNotice },
-      ): Promise<ForwardResponse> => ({
+      async ({ node, ...call }: ForwardRequest, ms, { caller }): Promise<ForwardResponse> => ({
         body: bodyOf(
           await env.facade.forward(
             node,
-            { ...call, by: authorOf(caller), login: caller.login(), wantsNotice },
+            { ...call, by: authorOf(caller), login: caller.login() },
             ms,
           ),
         ),
@@ -92,8 +87,6 @@ function bodyOf(forwarded: ForwardResult): ForwardResponse['body'] {
     case 'response':
       return { $case: 'response', value: forwarded.response };
     case 'failed':
-      // The client's channel handles a notice, and does not look inside a response.
-      if (isNotice(forwarded.error)) throw forwarded.error;
       return { $case: 'failed', value: errorToMessage(forwarded.error) };
     default:
       return unreachable(forwarded);

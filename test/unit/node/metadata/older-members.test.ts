@@ -19,7 +19,7 @@ function admit(stateOfN3: 'up' | 'down'): Promise<string | undefined> {
     peers: { linkTo } as PeerDirectory,
     liveness: { stateOf: (nodeId) => (nodeId === idOf(3) ? stateOfN3 : 'up') },
   };
-  return admitFormat(parts, clusterOfSize(3), { format: NEXT, by: undefined });
+  return admitFormat(parts, clusterOfSize(3), NEXT);
 }
 
 it('a new format waits for a live member that does not know it', async () => {

@@ -451,11 +451,7 @@ export interface AdminCall {
     | Author
     | undefined;
   /** Absent for an anonymous client. */
-  readonly login?:
-    | VerifiedLogin
-    | undefined;
-  /** The client sent the header `kv-notice`. */
-  readonly wantsNotice?: boolean | undefined;
+  readonly login?: VerifiedLogin | undefined;
 }
 
 /** How a user logged in to the forwarding node. A receiver at a later epoch checks it again. */
@@ -3745,14 +3741,7 @@ export const MetaResponse: MessageFns<MetaResponse> = {
 };
 
 function createBaseAdminCall(): AdminCall {
-  return {
-    method: "",
-    request: new Uint8Array(0),
-    order: false,
-    by: undefined,
-    login: undefined,
-    wantsNotice: undefined,
-  };
+  return { method: "", request: new Uint8Array(0), order: false, by: undefined, login: undefined };
 }
 
 export const AdminCall: MessageFns<AdminCall> = {
@@ -3771,9 +3760,6 @@ export const AdminCall: MessageFns<AdminCall> = {
     }
     if (message.login !== undefined) {
       VerifiedLogin.encode(message.login, writer.uint32(42).fork()).join();
-    }
-    if (message.wantsNotice !== undefined) {
-      writer.uint32(48).bool(message.wantsNotice);
     }
     return writer;
   },
@@ -3829,14 +3815,6 @@ export const AdminCall: MessageFns<AdminCall> = {
             }
 
             message.login = VerifiedLogin.decode(reader, reader.uint32());
-            continue;
-          }
-          case 6: {
-            if (tag !== 48) {
-              break;
-            }
-
-            message.wantsNotice = reader.bool();
             continue;
           }
         }
