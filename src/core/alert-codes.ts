@@ -184,6 +184,12 @@ export const ALERTS = {
     next: 'Raise --max-clients, with memory and open files to match, or put routers before the nodes.',
     degrades: 'if-bad',
   },
+  KV_KEYS_LOCKED: {
+    means:
+      'A range lost its quorum while it decided transactions, so their other keys stay locked.',
+    next: 'Bring back the nodes that are down; the keys are then freed automatically.',
+    degrades: 'always',
+  },
   KV_HOT_KEY: {
     means: 'One key or hash tag has had 2,000 operations a second for 10 seconds.',
     next: "Find the key and watch its replicas' latency; cache its reads, or spread or limit its writes.",

@@ -2070,6 +2070,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"measured_rate","number":180,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.MeasuredRate","oneofIndex":33,"jsonName":"measuredRate","proto3Optional":true},
             {"name":"cleanups","number":181,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Cleanups","oneofIndex":34,"jsonName":"cleanups","proto3Optional":true},
             {"name":"history_gap","number":190,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.HistoryGap","oneofIndex":35,"jsonName":"historyGap","proto3Optional":true},
+            {"name":"locked_keys","number":200,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","oneofIndex":36,"jsonName":"lockedKeys","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_clock_offset_ms"},
@@ -2108,6 +2109,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"_measured_rate"},
             {"name":"_cleanups"},
             {"name":"_history_gap"},
+            {"name":"_locked_keys"},
           ],
         },
         {

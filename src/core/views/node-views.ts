@@ -188,6 +188,8 @@ export interface NodeReport extends RepairReport {
   readonly startedRack?: string | undefined;
   /** Absent unless the node listens for Redis clients. */
   readonly redis?: RedisReport | undefined;
+  /** The keys that stay locked because another range has no quorum. Absent if there are none. */
+  readonly lockedKeys?: number | undefined;
   /** Present while a key that is busy on this node raises `KV_HOT_KEY`. */
   readonly hotKey?: HotKeyReport | undefined;
   /** Present while the node sees a slow replica, or misses the latency target. */

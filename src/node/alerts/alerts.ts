@@ -70,6 +70,7 @@ export function* alertsOf(
     ...rackAlerts(context.view.metadata, nodes),
     ...tombstoneAlerts(context.view.metadata, nodes, context.atMs),
     ...crowdingAlerts(context.view.metadata),
+    ...lockAlerts(reports),
     ...hotKeyAlerts(reports),
     ...latencyAlerts(reports, nodes, context.view.metadata.settings),
     ...backupAlerts(context.view.metadata, context.atMs),
@@ -96,6 +97,14 @@ function disputedAlerts(reports: readonly NodeReport[], nodes: readonly NodeView
     return [alert('warn', 'KV_NODE_SUSPECT', { node: down[0], message, hints: ['kv gossip'] })];
   }
   return [];
+}
+
+function lockAlerts(reports: readonly NodeReport[]): AlertView[] {
+  const count = reports.reduce((sum, { lockedKeys = 0 }) => sum + lockedKeys, 0);
+  if (count === 0) return [];
+  const message = `transactions keep ${countOf(count, 'key')} locked, until the ranges that decide them have a quorum`;
+  const hints = ['kv explain KV_KEYS_LOCKED'];
+  return [alert('bad', 'KV_KEYS_LOCKED', { node: undefined, message, hints })];
 }
 
 /** Alerts on what a node reports, or on its failure to report. */

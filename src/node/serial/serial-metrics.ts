@@ -17,7 +17,11 @@ export interface SerialMetrics extends Readonly<Record<CounterName, Counter>> {
 }
 
 /** Registers the metrics of serial namespaces. */
-export function serialMetrics(metrics: Metrics, lanes: Lanes): SerialMetrics {
+export function serialMetrics(
+  metrics: Metrics,
+  lanes: Lanes,
+  lockedKeys: () => number,
+): SerialMetrics {
   metrics.gaugeFrom(
     {
       name: 'kv_serial_open_proposals',
@@ -32,6 +36,13 @@ export function serialMetrics(metrics: Metrics, lanes: Lanes): SerialMetrics {
     },
     () =>
       [...lanes.pending].reduce((sum, { ledger }) => sum + decodeLedger(ledger).intents.length, 0),
+  );
+  metrics.gaugeFrom(
+    {
+      name: 'kv_serial_locked_keys',
+      help: 'Keys that stay locked because another range has no quorum. Only one replica counts each.',
+    },
+    lockedKeys,
   );
   const attempts = (result: string): Counter =>
     metrics.counter({

@@ -60,6 +60,7 @@ export interface ReportParts extends ContextParts<
   readonly hot: { report(): NodeReport['hotKey'] };
   readonly slowness: { report(): NodeReport['slowness'] };
   readonly jobs: () => NodeReport['jobs'];
+  readonly lockedKeys?: () => number;
   readonly historyGap?: () => NodeReport['historyGap'];
   readonly pinned: () => NodeReport['pinned'];
   /** The last measured free space, and the error if the disk is too full for writes. */
@@ -122,6 +123,7 @@ export function reporter(parts: ReportParts): (listed?: readonly string[]) => No
       log: store.engine.logFigures(),
       security: parts.securityReport(),
       auditProblem: parts.audit?.problem(),
+      lockedKeys: parts.lockedKeys?.() || undefined,
       historyGap: parts.historyGap?.(),
       ...planFields(parts.plan()),
       claims: metadata.claims.report(),

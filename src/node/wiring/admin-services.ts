@@ -49,6 +49,7 @@ export function wireReport(
     owned: storage.owned,
     cleanups: storage.cleanups,
     pinned: () => storage.pinned.all(),
+    lockedKeys: data.serial.lockedKeys,
     historyGap: () => late.services.backups?.history.gap(),
     jobs: () => {
       const rows = [

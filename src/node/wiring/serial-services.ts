@@ -17,6 +17,7 @@ import { Lanes, type Lane } from '../serial/lanes.js';
 import { RangeState, type RangeStateParts } from '../serial/range-state.js';
 import { ReceiptFilter } from '../serial/receipt-filter.js';
 import { SERIAL_LIMITS } from '../serial/serial-limits.js';
+import { countLockedKeys } from '../serial/locked-keys.js';
 import { SerialCoordinator } from '../serial/serial-coordinator.js';
 import { serialMetrics } from '../serial/serial-metrics.js';
 import { SerialReplica, type SerialReplicaParts } from '../serial/serial-replica.js';
@@ -44,6 +45,8 @@ export interface SerialServices {
   readonly barrier: (cut: Cut) => CutBarrier;
   /** Returns the partitions with an open proposal, a ledger or damaged state. @throws KvError */
   unsettled(): Promise<Iterable<Lane>>;
+  /** Counts the keys that stay locked because another range has no quorum. */
+  readonly lockedKeys: () => number;
   start(): void;
   /** Fails operations in progress at shutdown. Abort the tasks first. */
   close(): void;
@@ -81,6 +84,7 @@ export function wireSerial(
     execute,
     step: (task, step) => coordinator.step(task, step),
   });
+  const lockedKeys = (): number => countLockedKeys(context, lanes);
   const coordinator: SerialCoordinator = new SerialCoordinator({
     ...node,
     context,
@@ -90,7 +94,7 @@ export function wireSerial(
     commitLists,
     lateCommitLists,
     stopping: node.tasks.signal,
-    counters: serialMetrics(node.metrics, lanes),
+    counters: serialMetrics(node.metrics, lanes, lockedKeys),
     contended: new ContendedPartitions(node.clock),
     failedOwners: new FailedOwners(node.clock),
     noteSequence: sequenceRecorder(node, parts.peerMemory),
@@ -107,6 +111,7 @@ export function wireSerial(
       await acceptor.open();
       return lanes.unfinished();
     },
+    lockedKeys,
     start: () => followMetadata(node, paxos, upkeep),
     close: () => {
       coordinator.close();

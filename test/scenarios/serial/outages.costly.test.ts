@@ -96,7 +96,7 @@ describe('after the decider was lost in mid-flight', () => {
     expect(await call(transact([put(healthy, 'x')]), 'n2')).toMatchObject({ kind: 'written' });
   });
 
-  it('the error of a locked key names the range, and the key is free once that is back', async () => {
+  it('an alert counts a locked key and its error names the range, until that is back', async () => {
     const { cluster, send, call, atDecide, kill, wait, read, lost, healthy } = await fiveNodes();
     atDecide(kill);
     void send(transact([add(lost, -1), add(healthy, 1)]));
@@ -111,8 +111,14 @@ describe('after the decider was lost in mid-flight', () => {
         message: expect.stringContaining(`0x${hex32(start)}..0x${hex32(end)}`) as string,
       });
     }
+    const alerts = async (): Promise<readonly string[]> =>
+      (await cluster.run(cluster.at('n2').node.admin.status())).alerts
+        .filter(({ code }) => code === 'KV_KEYS_LOCKED')
+        .map(({ message }) => message);
+    expect(await alerts()).toEqual([expect.stringContaining('keep 1 key locked')]);
     await cluster.start('n4');
-    await wait(5_000);
+    await wait(15_000);
+    expect(await alerts()).toEqual([]);
     expect(await read(healthy)).toEqual([undefined]);
   });
 });

@@ -80,6 +80,7 @@ const report: NodeReport = {
   repairMarkedSlots: 7,
   diskReserveBytes: 512,
   pinned: [{ kind: 'backup', path: '/b', bytes: 3, sharedBytes: 4 }],
+  lockedKeys: 3,
   historyGap: { fromMs: 1_000, toMs: 2_000 },
   repairOldestAgeMs: 12.5,
   repairCycleMs: 86_400_000,

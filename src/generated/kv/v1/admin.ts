@@ -711,7 +711,11 @@ export interface NodeReport {
     | Cleanups
     | undefined;
   /** Present while the window of the backups' history has moments that the node may lack. */
-  readonly historyGap?: HistoryGap | undefined;
+  readonly historyGap?:
+    | HistoryGap
+    | undefined;
+  /** The keys that stay locked because another range has no quorum. Absent if there are none. */
+  readonly lockedKeys?: number | undefined;
 }
 
 /** The hints that a brief report does not list. */
@@ -6011,6 +6015,7 @@ function createBaseNodeReport(): NodeReport {
     measuredRate: undefined,
     cleanups: undefined,
     historyGap: undefined,
+    lockedKeys: undefined,
   };
 }
 
@@ -6207,6 +6212,9 @@ export const NodeReport: MessageFns<NodeReport> = {
     }
     if (message.historyGap !== undefined) {
       HistoryGap.encode(message.historyGap, writer.uint32(1522).fork()).join();
+    }
+    if (message.lockedKeys !== undefined) {
+      writer.uint32(1600).uint32(message.lockedKeys);
     }
     return writer;
   },
@@ -6734,6 +6742,14 @@ export const NodeReport: MessageFns<NodeReport> = {
             }
 
             message.historyGap = HistoryGap.decode(reader, reader.uint32());
+            continue;
+          }
+          case 200: {
+            if (tag !== 1600) {
+              break;
+            }
+
+            message.lockedKeys = reader.uint32();
             continue;
           }
         }
