@@ -33,7 +33,7 @@ export class InputAge {
   #client: 'open' | 'ended' | 'gone' = 'open';
   readonly #abandonment = new AbortController();
   /** Aborts if the client has timed out. It may send its commands again, so they must not apply. */
-  readonly abandoned = this.#abandonment.signal;
+  readonly abandoned: AbortSignal = this.#abandonment.signal;
 
   constructor(pauses: PauseWatch, timeoutMs: number, backlog = new Backlog(pauses)) {
     this.#backlog = backlog;
