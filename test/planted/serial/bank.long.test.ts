@@ -4,10 +4,14 @@ import { Dispatcher } from '../../../src/client/operations/dispatcher.js';
 import { KvError } from '../../../src/core/errors.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { pause } from '../../../src/env/pause.js';
+import { Draft } from '../../../src/node/serial/draft.js';
+import { StepDraft } from '../../../src/node/serial/step-draft.js';
+import { StepRouter } from '../../../src/node/serial/step-router.js';
+import { WideTransactions } from '../../../src/node/serial/wide-transaction.js';
 import { InFlight } from '../../../src/restore/by-node/in-flight.js';
 import { LogReader } from '../../../src/restore/log-reader.js';
 import { utf8Decode } from '../../../src/stdx/bytes.js';
-import { expectCaught, inMethod } from '../../support/sim/find-violation.js';
+import { both, expectCaught, inMethod, scripted } from '../../support/sim/find-violation.js';
 
 const CALM = { mode: 'bank', nodes: 3, clients: 4, minutes: 0.3, faults: 'none' } as const;
 
@@ -37,6 +41,55 @@ const staleAudits = inMethod(KvClient.prototype, 'transaction', (right) => {
   } as typeof right;
 });
 
+/** A call locks before it knows its quorums, and keeps the locks although `decide` never left. */
+const lockingBlindly = both(
+  inMethod(WideTransactions.prototype, 'checkQuorums', () => () => Promise.resolve()),
+  inMethod(
+    StepRouter.prototype,
+    'run',
+    (run) =>
+      function (this: StepRouter, task, step) {
+        task.onSent?.();
+        return run.call(this, task, step);
+      },
+  ),
+);
+
+const noClaims = inMethod(StepDraft.prototype, 'claim', () => ({ anchor }) => ({
+  kind: 'stepped',
+  result: { kind: 'claimed', anchor },
+}));
+
+/** The other partitions look for a receipt too, in case it has no claim. */
+const onlyFirstKey = both(
+  noClaims,
+  inMethod(
+    StepDraft.prototype,
+    'run',
+    (run) =>
+      function (this: StepDraft, ...[step, version, ahead]) {
+        const blind =
+          'part' in step ? { ...step, part: { ...step.part, claimedId: undefined } } : step;
+        return run.call(this, blind, version, ahead);
+      },
+  ),
+);
+
+const noFences = inMethod(
+  Draft.prototype,
+  'receiptOf',
+  (receiptOf) =>
+    function (this: Draft, id) {
+      return receiptOf.call(this, id);
+    },
+);
+
+/** The nodes freeze in turn, for less than the time of a request. */
+const FREEZES = Array.from(
+  { length: 8 },
+  (_, i) => `at ${1 + 2 * i}s pause n${1 + (i % 3)} for 1500ms`,
+);
+
 const uncorrected = inMethod(InFlight.prototype, 'correct', () => () => Promise.resolve());
 
 const lateMoment = inMethod(
@@ -55,6 +108,25 @@ describe('the bank catches it when', () => {
     const hunt = { mode: 'bank', plant: everyTransferFails, seeds: [14] } as const;
     const { rules } = await expectCaught({ rule: 'level-unavailable', ...hunt, ...shape });
     expect(rules).toContain('never-succeeds');
+  });
+
+  it('an outage spreads to healthy keys, which lost-decider does not excuse', async () => {
+    const run = { ...CALM, minutes: 0.4, ...scripted('nodes 5', 'at 1s crash n1,n2 for 22s') };
+    await expectCaught({ plant: lockingBlindly, rule: 'level-unavailable', seeds: 4, ...run });
+  });
+
+  it.each([
+    ['an id pays again for other keys', noClaims, /has paid 2 times/],
+    ['an id pays again if another key comes first', onlyFirstKey, /was applied 2 times/],
+  ])('%s', async (_, plant, message) => {
+    const { violations } = await expectCaught({ plant, rule: 'books-differ', seeds: 3, ...CALM });
+    expect(violations.map((one) => one.message).join()).toMatch(message);
+  });
+
+  it('a function that has returned without a write writes later', async () => {
+    const run = { ...CALM, ...scripted('nodes 3', ...FREEZES) };
+    const found = await expectCaught({ plant: noFences, rule: 'books-differ', seeds: 5, ...run });
+    expect(found.violations[0]?.message).toMatch(/seat.* ended as not_applied, and was applied/);
   });
 
   it('audits are stale', async () => {
