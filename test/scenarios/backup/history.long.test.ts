@@ -154,6 +154,28 @@ it('the history outlasts a quorum that leaves at once, and a plan right after it
   await expectHistory(cluster, atMs);
 });
 
+it('the history outlasts a data centre that retires with the only replicas', async () => {
+  const cluster = await HistoryCluster.with(HOUR_MS);
+  cluster.locationOf = (host) => ({ host, rack: 'rack1', dc: host === 'n4' ? 'dc2' : 'dc1' });
+  await cluster.join('n4');
+  const decisions = { others: 'keep' } as const;
+  await cluster.change('n1', { action: 'add-dc', dc: 'dc2' }, { checks: 'skip', decisions });
+  await cluster.planEnds();
+  await cluster.change(
+    'n1',
+    { action: 'replicate', namespace: 'bank', replication: { dc2: 1 } },
+    NOW,
+  );
+  await cluster.planEnds();
+  await cluster.nextBackup();
+  const atMs = await mistake(cluster);
+  await cluster.change('n1', { action: 'retire-dc', dc: 'dc2', to: 'dc1' }, { checks: 'skip' });
+  await cluster.planEnds();
+  await mistake(cluster);
+  await cluster.nextBackup();
+  await expectHistory(cluster, atMs);
+});
+
 it("the history outlasts a dead node's removal, and a plan that runs during the next backup", async () => {
   const cluster = await HistoryCluster.with(HOUR_MS, 4);
   const atMs = await mistake(cluster);

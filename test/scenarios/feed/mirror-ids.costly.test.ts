@@ -3,9 +3,13 @@ import { copyIds } from '../../../src/cli/feed/copy-ids.js';
 import type { MirrorPair } from '../../../src/cli/feed/loop-guard.js';
 import { MirrorSide } from '../../../src/cli/feed/mirror-side.js';
 import { SERIAL_LIMITS } from '../../../src/node/serial/serial-limits.js';
+import { NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
 import { clientAddressOf } from '../../../src/sim/sim-machine.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
+import type { BootedCluster } from '../../support/cluster/booted-cluster.js';
 import { FeedCluster } from '../../support/feed/feed-cluster.js';
+import { addNamespace } from '../../support/restore/backup-dir.js';
+import { absent, add, transact, wideCluster } from '../../support/serial/wide-cluster.js';
 
 const IDS = Array.from({ length: 20 }, (_, i) => `payment-${i}`);
 let mirrors = 0;
@@ -33,13 +37,17 @@ async function pay(cluster: FeedCluster, namespace: string, ids = IDS): Promise<
   return applied;
 }
 
-async function copy(cluster: FeedCluster, share: Partial<MirrorPair> = {}): Promise<boolean> {
+async function copy(
+  cluster: BootedCluster,
+  share: Partial<MirrorPair> = {},
+  from = 'shop',
+): Promise<boolean> {
   const endpoints = [clientAddressOf('n1')];
   const { client, process } = cluster.client(`mirror${mirrors++}`, { endpoints, routing: 'any' });
   const { signal } = new AbortController();
   const side = (namespace: string): Promise<MirrorSide> =>
     cluster.run(MirrorSide.open({ client, namespace, clock: process, signal }));
-  const pair = { source: await side('shop'), target: await side('copy'), warn: () => undefined };
+  const pair = { source: await side(from), target: await side('copy'), warn: () => undefined };
   return await cluster.run(copyIds({ ...pair, ...share }, cluster.random));
 }
 
@@ -60,6 +68,27 @@ it('the workers of a prefix together copy all ids, although replicas have missed
   const prefix = utf8Encode('to');
   for (const index of [1, 2, 3]) await copy(cluster, { worker: { index, count: 3 }, prefix });
   expect(await pay(cluster, 'copy')).toEqual([]);
+});
+
+it('the id of a transaction is copied although its intent is still there', async () => {
+  const { cluster, hooks, send } = await wideCluster();
+  await addNamespace(cluster, 'copy', { mode: 'serial' });
+  // The partition that writes decides, so the first one gets its receipt only with the `resolve`.
+  const payAll = (namespace: string) =>
+    cluster.run(
+      Promise.all(
+        IDS.map((id) =>
+          send(transact([add(`b ${id}`, 5)], [absent(`a ${id}`)], { id, namespace })),
+        ),
+      ),
+    );
+  hooks.intercept = ({ kind }) =>
+    kind === 'resolve' ? Promise.withResolvers<never>().promise : undefined;
+  await payAll(NAMESPACE);
+  await cluster.scheduler.advance(50);
+  hooks.intercept = undefined;
+  await copy(cluster, {}, NAMESPACE);
+  expect(await payAll('copy')).toMatchObject(IDS.map(() => ({ repeated: true })));
 });
 
 it('a partition with more ids than fit a page is copied whole', async () => {
