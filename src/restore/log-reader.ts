@@ -4,7 +4,7 @@ import { KvError } from '../core/errors.js';
 import { FieldWriter } from '../core/fields.js';
 import { decodeHint, decodeHintKey } from '../core/hints/hint.js';
 import type { ValuedRun } from '../core/repair/slot-map.js';
-import { unfinishedMsOf } from '../core/serial/ledger.js';
+import { unfinishedMsOf } from '../core/serial/lock-table.js';
 import type { Receipt } from '../core/serial/receipt.js';
 import {
   decodeHead,
@@ -269,9 +269,9 @@ export class LogReader {
     const found = open === undefined ? head : { ballot: open.ballot, ...open.proposal };
     if (found === undefined) this.#corruptValues += 1;
     if (found === undefined || votes === 'none') return;
-    const { ballot, version, ledger } = found;
+    const { ballot, version, lockTable } = found;
     if (votes === 'choose' && this.isLate(namespace, version)) return;
-    const vote = { ballot, version, unfinishedMs: unfinishedMsOf(ledger, open && version) };
+    const vote = { ballot, version, unfinishedMs: unfinishedMsOf(lockTable, open && version) };
     this.#emitVote(address, { segment: place.segment, position: place.position, vote });
     if (votes === 'check' || open === undefined) return;
     for (const { key, value } of open.proposal.records) {

@@ -10,12 +10,12 @@ import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
 import { renderTable, type Column } from '../output/table.js';
 import type { PhaseResults } from './bench-jobs.js';
-import type { Outcome, Schedule } from './phases.js';
+import type { BenchResult, Schedule } from './phases.js';
 import { Tally } from './tally.js';
 import { WRONG_READS } from './verifier.js';
 import type { WorkloadSpec } from './workload.js';
 
-interface Run extends Outcome {
+interface Run extends BenchResult {
   readonly schedule: Schedule;
   readonly spec: WorkloadSpec;
   readonly isComplete: boolean;

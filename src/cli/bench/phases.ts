@@ -19,7 +19,7 @@ interface Step extends PhaseResults {
   readonly passed: boolean;
 }
 
-export interface Outcome {
+export interface BenchResult {
   /** The phases after the warm-up. The last one is the result. */
   readonly steps: readonly Step[];
   /** Includes the warm-up, so that no wrong read goes unreported. */
@@ -37,7 +37,7 @@ export async function runPhases(
   { rate, concurrency, p99, duration, warmup, jobs }: Schedule,
   run: (name: string, load: Load) => Promise<PhaseResults>,
   signal: AbortSignal,
-): Promise<Outcome> {
+): Promise<BenchResult> {
   const pace =
     rate === undefined ? { concurrency: concurrency ?? CONCURRENCY_PER_JOB * jobs } : { rate };
   const warm = warmup === 0 ? undefined : await run('warming up', { ...pace, durationMs: warmup });

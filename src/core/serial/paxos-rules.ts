@@ -107,14 +107,17 @@ export interface QuorumState {
    * it, or if it is not above the watermark.
    */
   readonly after: Version | undefined;
-  /** The ledger of that proposal. */
-  readonly ledger: Uint8Array | undefined;
+  /** The lock table of that proposal. */
+  readonly lockTable: Uint8Array | undefined;
   readonly watermarkMs: number;
 }
 
 /** Interprets the replicas' states, which are undefined for those that have not replied. */
 export function quorumStateOf(
-  states: readonly ((AcceptorState & Pick<PartitionState, 'watermarkMs' | 'ledger'>) | undefined)[],
+  states: readonly (
+    | (AcceptorState & Pick<PartitionState, 'watermarkMs' | 'lockTable'>)
+    | undefined
+  )[],
   isQuorum: IsQuorum,
 ): QuorumState {
   let watermarkMs = 0;
@@ -130,7 +133,7 @@ export function quorumStateOf(
       isDecided: true,
       isAgreed: true,
       after: undefined,
-      ledger: undefined,
+      lockTable: undefined,
       watermarkMs,
     };
   const { ballot, version } = newest;
@@ -140,7 +143,7 @@ export function quorumStateOf(
   return {
     version,
     proposal,
-    ledger: (proposal ?? states[votes.indexOf(newest)])?.ledger,
+    lockTable: (proposal ?? states[votes.indexOf(newest)])?.lockTable,
     isDecided:
       states.some((_, replica) => hasCommitted(replica)) ||
       isQuorum((replica) => isSame(votes[replica]?.ballot, ballot)),
@@ -158,7 +161,7 @@ export function presumedStateOf(state: PartitionState): QuorumState {
   return {
     version,
     proposal,
-    ledger: version && (proposal ?? state).ledger,
+    lockTable: version && (proposal ?? state).lockTable,
     isDecided: true,
     isAgreed: true,
     after: (version?.ms ?? 0) > watermarkMs ? version : undefined,

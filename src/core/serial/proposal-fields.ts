@@ -4,7 +4,7 @@ import type { KeyValue, Proposal } from './serial-messages.js';
 
 /** The flags of a proposal. */
 const HAS_AFTER = 1;
-const HAS_LEDGER = 2;
+const HAS_LOCK_TABLE = 2;
 
 export function writeEntries(fields: FieldWriter, entries: readonly KeyValue[]): FieldWriter {
   fields.u16(entries.length);
@@ -27,10 +27,10 @@ export function readReceipts(fields: FieldReader): Receipt[] {
 }
 
 export function writeProposal(fields: FieldWriter, proposal: Proposal): FieldWriter {
-  const { version, after, receipts, records, ledger } = proposal;
-  fields.version(version).u8((after ? HAS_AFTER : 0) | (ledger ? HAS_LEDGER : 0));
+  const { version, after, receipts, records, lockTable } = proposal;
+  fields.version(version).u8((after ? HAS_AFTER : 0) | (lockTable ? HAS_LOCK_TABLE : 0));
   if (after !== undefined) fields.version(after);
-  if (ledger !== undefined) fields.bytes(ledger);
+  if (lockTable !== undefined) fields.bytes(lockTable);
   writeReceipts(fields, receipts);
   return writeEntries(fields, records);
 }
@@ -39,6 +39,12 @@ export function readProposal(fields: FieldReader): Proposal {
   const version = fields.version();
   const flags = fields.u8();
   const after = (flags & HAS_AFTER) === 0 ? undefined : fields.version();
-  const ledger = (flags & HAS_LEDGER) === 0 ? undefined : fields.bytes();
-  return { version, after, receipts: readReceipts(fields), records: readEntries(fields), ledger };
+  const lockTable = (flags & HAS_LOCK_TABLE) === 0 ? undefined : fields.bytes();
+  return {
+    version,
+    after,
+    receipts: readReceipts(fields),
+    records: readEntries(fields),
+    lockTable,
+  };
 }

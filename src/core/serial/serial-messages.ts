@@ -14,7 +14,7 @@ export interface KeyValue {
   readonly value: Uint8Array;
 }
 
-/** One step in a partition's history: the results of a batch of requests. */
+/** One change in a partition's history: the results of a batch of requests. */
 export interface Proposal {
   /** The ballot under which it was first proposed, which identifies it. */
   readonly version: Version;
@@ -23,8 +23,8 @@ export interface Proposal {
   readonly receipts: readonly Receipt[];
   /** Encoded records, by the user's key. */
   readonly records: readonly KeyValue[];
-  /** The partition's whole ledger after this proposal, encoded. Undefined if it is empty. */
-  readonly ledger?: Uint8Array | undefined;
+  /** The partition's whole lock table after this proposal, encoded. Undefined if it is empty. */
+  readonly lockTable?: Uint8Array | undefined;
 }
 
 /** A proposal's version, and a ballot under which it was proposed. */
@@ -56,8 +56,8 @@ export type PartitionPage = Pick<PageReply, 'copies' | 'until'>;
 /** A replica's reply to `inspect` or `prepare`. */
 export interface PartitionState extends AcceptorState {
   readonly kind: 'state';
-  /** The head's ledger, if the head is the last vote. */
-  readonly ledger?: Uint8Array | undefined;
+  /** The head's lock table, if the head is the last vote. */
+  readonly lockTable?: Uint8Array | undefined;
   readonly watermarkMs: number;
   /** For each requested key: its encoded record, only its version, or undefined if it has none. */
   readonly copies: readonly (Uint8Array | Version | undefined)[];
@@ -87,16 +87,16 @@ export interface BareCommit extends Vote {
   readonly partition: Uint8Array;
 }
 
-/** A step of Paxos in one partition. */
+/** A Paxos request for one partition. */
 export type PartitionRequest = PartitionStep & {
   /** The ballot needs every voter, so even one with lost or corrupt state takes part. */
   readonly isUnanimous?: boolean | undefined;
-  /** Set in a ballot that may change the ledger. */
-  readonly use?: StepUse | undefined;
+  /** Set in a ballot that may change the lock table. */
+  readonly use?: BallotUse | undefined;
 };
 
 /** What a ballot needs disk space for. No full disk refuses one that only finishes transactions. */
-export type StepUse = 'write' | 'delete' | 'finish';
+export type BallotUse = 'write' | 'delete' | 'finish';
 
 type PartitionStep =
   | {
@@ -115,7 +115,7 @@ type PartitionStep =
       readonly range?: PartitionRange | undefined;
     }
   | ({ readonly kind: 'accept' } & OpenProposal)
-  /** A prepare and an accept in one turn. */
+  /** A prepare and an accept in one request. */
   | ({ readonly kind: 'offer'; readonly basis: OfferBasis } & OpenProposal)
   /** The vote that completes a quorum. The proposal is then decided, so the replica commits it at once. */
   | ({ readonly kind: 'decide' } & OpenProposal)
@@ -132,9 +132,9 @@ type PartitionStep =
   /** Requests the content of the replica's head, if it has this version. */
   | { readonly kind: 'fetch'; readonly version: Version };
 
-/** A step of handing over or purging a range. */
+/** A request that hands over or purges a range. */
 export type RangeRequest =
-  /** Rejects ballots below `fenceMs` from now on, and lists the partitions with open proposals or ledgers. */
+  /** Rejects ballots below `fenceMs` from now on, and lists the partitions with open proposals or lock tables. */
   | {
       readonly kind: 'list-open';
       readonly runs: readonly SlotRun[];
@@ -222,8 +222,8 @@ const PART_BYTES = 64;
 /** Returns an upper bound on the encoded size of a proposal. */
 export function proposalBytes(proposal: Proposal | undefined): number {
   if (proposal === undefined) return 0;
-  const { receipts, records, ledger } = proposal;
-  return PART_BYTES + receiptBytes(receipts) + entryBytes(records) + (ledger?.length ?? 0);
+  const { receipts, records, lockTable } = proposal;
+  return PART_BYTES + receiptBytes(receipts) + entryBytes(records) + (lockTable?.length ?? 0);
 }
 
 /** Estimates the size of a request. It is an upper bound except for a forwarded request. */
@@ -261,11 +261,11 @@ export function requestBodyBytes(body: SerialRequestBody): number {
 /** Estimates the size of a reply. It is an upper bound except for a forwarded result. */
 export function replyBodyBytes(body: SerialReplyBody): number {
   if (body.kind === 'state') {
-    const { open, copies, receipts, page, ledger } = body;
+    const { open, copies, receipts, page, lockTable } = body;
     return (
       2 * PART_BYTES +
       proposalBytes(open?.proposal) +
-      (ledger?.length ?? 0) +
+      (lockTable?.length ?? 0) +
       listBytes(copies) +
       receiptBytes(receipts) +
       pageBytes(page)

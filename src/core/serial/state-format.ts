@@ -27,7 +27,7 @@ export const OPEN_KEYS = {
   lt: Uint8Array.of(STATE_PREFIX, STATE_KIND.open + 1),
 } as const;
 
-/** The store range of the keys that mark the heads with a ledger. */
+/** The store range of the keys that mark the heads with a lock table. */
 export const PENDING_KEYS = {
   gte: Uint8Array.of(STATE_PREFIX, STATE_KIND.pending),
   lt: Uint8Array.of(STATE_PREFIX, STATE_KIND.pending + 1),
@@ -53,20 +53,20 @@ const PARTITION_AT = 12;
 const FORMAT = 1;
 /** The format of a head with `keepsReceipts`. */
 const KEEPING_FORMAT = 2;
-/** Added to the format of a head with a ledger. */
-const WITH_LEDGER = 2;
+/** Added to the format of a head with a lock table. */
+const WITH_LOCK_TABLE = 2;
 const CHECKSUM = 4;
 const LENGTH = 4;
 const NO_ID = new Uint8Array(0);
 
 /** Identifies a partition. */
-export interface Place {
+export interface PartitionId {
   readonly namespace: number;
   readonly partition: Uint8Array;
 }
 
 /** Identifies a partition in a store. */
-export interface PartitionAddress extends Place {
+export interface PartitionAddress extends PartitionId {
   readonly token: number;
 }
 
@@ -76,7 +76,7 @@ export interface Head extends Vote {
   readonly written: readonly { readonly key: Uint8Array; readonly version: Version }[];
   /** The receipts of generated ids are stored only here. They get entries when the head is replaced. */
   readonly keepsReceipts?: boolean | undefined;
-  readonly ledger?: Uint8Array | undefined;
+  readonly lockTable?: Uint8Array | undefined;
 }
 
 /** Encodes `p | kind u8 | namespace u32be | token u32be | length u16be | partition | id`. */
@@ -126,19 +126,20 @@ function keyStart(kind: number, namespace: number, token: number): FieldWriter {
 
 export function encodeHead(
   key: Uint8Array,
-  { ballot, version, receipts, written, keepsReceipts, ledger }: Head,
+  { ballot, version, receipts, written, keepsReceipts, lockTable }: Head,
 ): Uint8Array {
-  const format = (keepsReceipts === true ? KEEPING_FORMAT : FORMAT) + (ledger ? WITH_LEDGER : 0);
+  const format =
+    (keepsReceipts === true ? KEEPING_FORMAT : FORMAT) + (lockTable ? WITH_LOCK_TABLE : 0);
   const fields = new FieldWriter().u8(format).version(ballot).version(version);
   writeReceipts(fields, receipts);
   fields.list(written, (one) => fields.bytes(one.key).version(one.version));
-  return withChecksum(key, ledger === undefined ? fields : fields.bytes(ledger));
+  return withChecksum(key, lockTable === undefined ? fields : fields.bytes(lockTable));
 }
 
 /** Decodes a stored head. Like the other decoders, it returns undefined for a damaged value. */
 export function decodeHead(key: Uint8Array, value: Uint8Array): Head | undefined {
   if (!isIntact(key, value)) return undefined;
-  const added = value[0]! > KEEPING_FORMAT ? WITH_LEDGER : 0;
+  const added = value[0]! > KEEPING_FORMAT ? WITH_LOCK_TABLE : 0;
   const keepsReceipts = value[0] === KEEPING_FORMAT + added;
   return parse(value, (keepsReceipts ? KEEPING_FORMAT : FORMAT) + added, (fields) => ({
     ballot: fields.version(),
@@ -146,7 +147,7 @@ export function decodeHead(key: Uint8Array, value: Uint8Array): Head | undefined
     receipts: readReceipts(fields),
     written: fields.list(() => ({ key: fields.bytes(), version: fields.version() })),
     keepsReceipts: keepsReceipts || undefined,
-    ledger: added === 0 ? undefined : fields.bytes(),
+    lockTable: added === 0 ? undefined : fields.bytes(),
   }));
 }
 

@@ -2,19 +2,19 @@ import type { Hash64 } from '../../stdx/hash64.js';
 import { snapshotBytes, type PartitionSnapshot } from '../snapshot.js';
 import { transactionBytes, type Transaction } from '../transaction.js';
 import type { Version } from '../version/version.js';
-import type { Attempt, Holder, IntentName, Outcome, Report } from './ledger.js';
+import type { Attempt, Holder, IntentName, AttemptOutcome, Report } from './lock-table.js';
 import type { Receipt } from './receipt.js';
 
 /** The identity that makes the retries of a write safe. */
-export interface Call {
+export interface CallIdentity {
   readonly id: Uint8Array;
   readonly hash: Hash64;
   /** The version of the call's first attempt. Its retries share it; a repeat has another. */
-  readonly call: Version;
+  readonly firstVersion: Version;
   /** Another attempt may still be running, so even a refusal must be stored under the id. */
   readonly isRetry: boolean;
   /** The id stands for a function, which runs again if a condition fails. */
-  readonly isBody: boolean;
+  readonly isFunction: boolean;
 }
 
 /** What a transaction or snapshot does in one partition. */
@@ -25,7 +25,7 @@ export interface Part extends Transaction {
   readonly reads: readonly Uint8Array[];
   readonly keysOnly: boolean;
   /** Set in the anchor, which keeps the call's receipt. */
-  readonly call: Call | undefined;
+  readonly call: CallIdentity | undefined;
   /** Set outside the anchor, if the user's id has a claim. */
   readonly claimedId?: Uint8Array | undefined;
   /** The age of the reservations that the part replaces. */
@@ -52,7 +52,7 @@ export type Step =
       readonly intents: readonly IntentName[];
       /** The highest version of any intent. */
       readonly above: Version;
-      readonly call: Call | undefined;
+      readonly call: CallIdentity | undefined;
       /** These two are about the whole transaction. */
       readonly hasWrites: boolean;
       readonly isAddition: boolean;
@@ -64,13 +64,13 @@ export type Step =
       readonly kind: 'resolve';
       readonly attempt: Version;
       readonly version: Version | undefined;
-      readonly outcome: Outcome | undefined;
+      readonly outcome: AttemptOutcome | undefined;
       /** Later writes to the intent's keys get a higher version. */
       readonly above: Version;
     }
   | { readonly kind: 'forget'; readonly attempt: Version }
-  /** Reads the decided ledger. */
-  | { readonly kind: 'ledger' };
+  /** Reads the decided lock table. */
+  | { readonly kind: 'lockTable' };
 
 export type StepOf<K extends Step['kind']> = Extract<Step, { readonly kind: K }>;
 
@@ -86,7 +86,7 @@ export type StepResult =
   | {
       readonly kind: 'ended';
       readonly receipt: Receipt;
-      readonly outcome: Outcome | undefined;
+      readonly outcome: AttemptOutcome | undefined;
       readonly snapshot: PartitionSnapshot | undefined;
       /** The names of the replicas that voted. */
       readonly acks: readonly string[];
@@ -95,7 +95,7 @@ export type StepResult =
   | { readonly kind: 'repeated'; readonly receipt: Receipt; readonly acks: readonly string[] }
   /** `passedMs` is the expiry that ended the attempt, or 0. */
   | { readonly kind: 'aborted'; readonly passedMs: number }
-  | { readonly kind: 'ledger'; readonly ledger: Uint8Array | undefined }
+  | { readonly kind: 'lockTable'; readonly lockTable: Uint8Array | undefined }
   | { readonly kind: 'done' };
 
 /** Upper bounds on the fixed fields of a step or result, and of each item in one of its lists. */
@@ -134,7 +134,7 @@ export function stepResultBytes(result: StepResult): number {
   if ('anchor' in result) bytes += result.anchor.length;
   if ('report' in result) bytes += reportBytes(result.report);
   if ('receipt' in result) bytes += result.receipt.result.length;
-  if ('ledger' in result) bytes += result.ledger?.length ?? 0;
+  if ('lockTable' in result) bytes += result.lockTable?.length ?? 0;
   if ('outcome' in result) bytes += outcomeBytes(result.outcome);
   if ('acks' in result) bytes += FIXED_BYTES * result.acks.length;
   if ('snapshot' in result && result.snapshot !== undefined)
@@ -143,7 +143,7 @@ export function stepResultBytes(result: StepResult): number {
 }
 
 /** Estimates the bytes of an outcome without its fixed fields. */
-export function outcomeBytes(outcome: Outcome | undefined): number {
+export function outcomeBytes(outcome: AttemptOutcome | undefined): number {
   if (outcome === undefined) return 0;
   const { intents, receipt } = outcome;
   return sizeOf(intents.map(({ partition }) => partition)) + (receipt?.result.length ?? 0);

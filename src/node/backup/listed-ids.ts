@@ -13,9 +13,9 @@ import { byteText } from '../../stdx/byte-text.js';
 import { compareBytes } from '../../stdx/bytes.js';
 import { notJoined } from '../joined-view.js';
 import type { OperationContext } from '../routing/operation-context.js';
-import { isDamaged, isLostIds, isUserId } from '../serial/receipts.js';
-import type { HandoverScope, StateHandover } from '../serial/state-handover.js';
-import { votersOf, type Voters } from '../serial/voters.js';
+import { isDamaged, isLostIds, isUserId } from '../serial/receipts/receipts.js';
+import type { HandoverScope, StateHandover } from '../serial/handover/state-handover.js';
+import { votersOf, type Voters } from '../serial/paxos/voters.js';
 import { OwnerCalls } from './owner-calls.js';
 
 /** Lists nothing. Its reply says whether the owner has lost data. */

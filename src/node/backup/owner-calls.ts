@@ -3,8 +3,8 @@ import type { DataReply } from '../../core/messages.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { RangeRequest, SerialReplyBody } from '../../core/serial/serial-messages.js';
 import type { OperationContext } from '../routing/operation-context.js';
-import { noteOf } from '../serial/round.js';
-import type { Voters } from '../serial/voters.js';
+import { noteOf } from '../serial/paxos/round.js';
+import type { Voters } from '../serial/paxos/voters.js';
 
 const NO_KEY = new Uint8Array(0);
 

@@ -6,8 +6,8 @@ import type { KeyValue } from '../../core/serial/serial-messages.js';
 import { encodeReceipt, STATE_KIND, stateKey } from '../../core/serial/state-format.js';
 import { isStorableKey, encodeDataKey } from '../../core/version/data-key.js';
 import type { OperationContext } from '../routing/operation-context.js';
-import { isUserId } from '../serial/receipts.js';
-import { votersOf } from '../serial/voters.js';
+import { isUserId } from '../serial/receipts/receipts.js';
+import { votersOf } from '../serial/paxos/voters.js';
 import { OwnerCalls } from './owner-calls.js';
 
 /**

@@ -36,7 +36,7 @@ import type { OperationContext } from '../routing/operation-context.js';
 import { OperationTimer } from '../routing/operation-timers.js';
 import { isRefusal } from '../routing/replica-outcome.js';
 import type { ReplicaPlan } from '../routing/replica-plan.js';
-import { votersOf } from '../serial/voters.js';
+import { votersOf } from '../serial/paxos/voters.js';
 import type { HintSink, ReplicaService } from '../services.js';
 
 /** A valid request with a direct part. */

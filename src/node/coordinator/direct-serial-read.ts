@@ -1,6 +1,6 @@
 import type { IndirectReason } from '../../core/direct.js';
 import type { RecordDigest } from '../../core/messages.js';
-import { isPending } from '../../core/serial/ledger.js';
+import { isPending } from '../../core/serial/lock-table.js';
 import {
   isAbove,
   isAheadOfVotes,
@@ -40,8 +40,8 @@ export function votedReadOf(
   let { digest, record } = stored;
   if (digest !== undefined && isAheadOfVotes(digest.version, { version: vote, watermarkMs }))
     return 'differ';
-  const ledger = last && (last === head ? state.ledger : open?.proposal.ledger);
-  if (isPending(ledger, address.key)) return 'differ';
+  const lockTable = last && (last === head ? state.lockTable : open?.proposal.lockTable);
+  if (isPending(lockTable, address.key)) return 'differ';
   if (last !== undefined && last !== head) {
     if (!isSame(last.ballot, vote)) return 'differ';
     const proposed = open?.proposal.records.find(({ key }) => compareBytes(key, address.key) === 0);

@@ -13,13 +13,13 @@ import { FieldWriter } from '../../core/fields.js';
 import type { RepairReply, RepairRequest } from '../../core/repair/repair-messages.js';
 import { isFlushMark } from '../../core/redis-databases.js';
 import { matchesKey } from '../../core/scan/scan-filter.js';
-import { pendingWrites } from '../../core/serial/ledger.js';
+import { pendingWrites } from '../../core/serial/lock-table.js';
 import { versionOfRecord } from '../../core/version/record-codec.js';
 import { within } from '../../env/within.js';
 import { onAbort } from '../../stdx/on-abort.js';
 import type { NoteLog, NoteRules } from '../../store/api/access.js';
 import type { Recovery } from '../repair/recovery.js';
-import type { Lane } from '../serial/lanes.js';
+import type { Register } from '../serial/paxos/registers.js';
 import type { ContextParts } from '../services.js';
 import type { FeedPace } from './feed-pace.js';
 
@@ -27,7 +27,7 @@ export interface NoteReplicaParts extends ContextParts<'ownId' | 'clock' | 'meta
   readonly notes: NoteLog;
   readonly pace: FeedPace;
   readonly recovery: Pick<Recovery, 'isOver' | 'lostOnlyFrames' | 'hasLostKey'>;
-  readonly serial: { unsettled(): Promise<Iterable<Lane>> };
+  readonly serial: { unsettled(): Promise<Iterable<Register>> };
 }
 
 export interface FeedRequest extends RepairRequest {
@@ -178,13 +178,13 @@ export class NoteReplica implements NoteRules {
   /** Lists the writes that may yet apply, each with the earliest time that its version can have. */
   async #listOpen(namespace: number, body: NotesRequestBody): Promise<Uint8Array> {
     const notes: Note[] = [];
-    for (const { address, open, ledger } of await this.#parts.serial.unsettled()) {
+    for (const { address, open, lockTable } of await this.#parts.serial.unsettled()) {
       if (address.namespace !== namespace) continue;
       const note = (key: Uint8Array, ms: number): number =>
         notes.push({ token: address.token, key, ms, checksum: 0, isDeletion: true });
       for (const { key, value } of open?.proposal.records ?? [])
         note(key, versionOfRecord(value).ms);
-      for (const one of [ledger, open?.proposal.ledger])
+      for (const one of [lockTable, open?.proposal.lockTable])
         for (const { key, version } of pendingWrites(one)) note(key, version.ms);
     }
     return encoded(notes.filter((note) => matches(body, note)));

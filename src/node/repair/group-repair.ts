@@ -13,7 +13,7 @@ import { pause } from '../../env/pause.js';
 import type { Random } from '../../env/random.js';
 import type { PacerEnv } from '../../pacing/pacer.js';
 import type { Pacer } from '../../pacing/pacer.js';
-import type { HandoverScope, StateHandover } from '../serial/state-handover.js';
+import type { HandoverScope, StateHandover } from '../serial/handover/state-handover.js';
 import type { ContextParts } from '../services.js';
 import { LinkWindow } from './link-window.js';
 import { copyLogs, type CopiedSlots, type GainedGroup, type LogCopyParts } from './log-copy.js';

@@ -21,7 +21,7 @@ import type {
 import type { Random } from '../../env/random.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { compareBytes, equalBytes } from '../../stdx/bytes.js';
-import type { StateHandover } from '../serial/state-handover.js';
+import type { StateHandover } from '../serial/handover/state-handover.js';
 import { CopyTasks } from './copy-tasks.js';
 import { FullPartners } from './full-partners.js';
 import { RangeDiff } from './range-diff.js';

@@ -8,7 +8,7 @@ import { describeNeed, findUnavailable, unavailable } from '../routing/explain.j
 import type { PlannedRequest, ReplicaPlanCache } from '../routing/replica-plan-cache.js';
 import type { ReplicaRouter } from '../routing/replica-router.js';
 import type { QuorumGroup } from '../routing/requirement.js';
-import { votersOf } from '../serial/voters.js';
+import { votersOf } from '../serial/paxos/voters.js';
 
 export interface PagePlanOptions {
   readonly plans: ReplicaPlanCache;

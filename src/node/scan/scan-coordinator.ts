@@ -216,7 +216,7 @@ export class ScanCoordinator {
       if (scan.isLong) this.#rest(gathered.restMs);
       if (endsAt(range, filled.until) || filled.entries.length >= scan.wholeLimit) return filled;
       // The keys of a tag are a snapshot only within one page, so read them again at one instant.
-      const snapshot = await this.#parts.serial.coordinator.readSnapshot({
+      const snapshot = await this.#parts.serial.coordinator.scanPartition({
         namespace: namespace.id,
         key: scan.filter.tag,
         range: { prefix: scan.filter.prefix, wantsValues: !scan.keysOnly, ...range },

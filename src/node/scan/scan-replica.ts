@@ -6,7 +6,7 @@ import { SLOT_SIZE, slotOf } from '../../core/ring/token.js';
 import { matchesKey } from '../../core/scan/scan-filter.js';
 import { pageBudget, SCAN_LIMITS, type PageBudget } from '../../core/scan/scan-limits.js';
 import type { PageReply, PageRequest, PageRequestBody } from '../../core/scan/scan-messages.js';
-import { pendingWrites } from '../../core/serial/ledger.js';
+import { pendingWrites } from '../../core/serial/lock-table.js';
 import { encodeDataKey, tokenOfData } from '../../core/version/data-key.js';
 import { dataOfSlots, type ExpiryClock, type Store } from '../../store/api/access.js';
 import { unrecoveredText } from '../../wording/recovery-text.js';
@@ -14,14 +14,14 @@ import { PageRead, type LocalPage, type PageReadParts } from '../pages/page-read
 import { orderOf, upTo } from '../pages/scan-order.js';
 import { dataOfToken, intersect, isBelow, lower, type DataRange } from '../pages/scan-range.js';
 import type { Recovery } from '../repair/recovery.js';
-import type { Lane } from '../serial/lanes.js';
+import type { Register } from '../serial/paxos/registers.js';
 import type { ContextParts } from '../services.js';
 
 export interface ScanReplicaParts
   extends ContextParts<'clock' | 'background' | 'metadata'>, Pick<PageReadParts, 'heal'> {
   readonly expiry: ExpiryClock;
   readonly store: Store;
-  readonly serial: { unsettled(): Promise<Iterable<Lane>> };
+  readonly serial: { unsettled(): Promise<Iterable<Register>> };
   readonly recovery: Pick<Recovery, 'hasLost' | 'isCopy'>;
   readonly clients: () => ClientLoad;
 }
@@ -107,7 +107,7 @@ const NO_BYTES = new Uint8Array(0);
 
 /** Lists the keys of open proposals and intents. Such a write may be acknowledged, yet in nobody's records. */
 function listOpenKeys(
-  unsettled: Iterable<Lane>,
+  unsettled: Iterable<Register>,
   namespace: number,
   body: PageRequestBody,
 ): LocalPage {
@@ -116,7 +116,7 @@ function listOpenKeys(
   const keys: Uint8Array[] = [];
   let until = order.endOf(body);
   let failure: KvError | undefined;
-  for (const { address, open, ledger, damagedBelow } of unsettled) {
+  for (const { address, open, lockTable, damagedBelow } of unsettled) {
     const { token } = address;
     const slot = slotOf(token);
     if (address.namespace !== namespace || !runs.some(({ from, to }) => from <= slot && slot < to))
@@ -126,7 +126,7 @@ function listOpenKeys(
       until = order.earlier(until, order.startOf(damaged));
       failure = new KvError('KV_CORRUPT', 'the Paxos state of a partition is unreadable');
     }
-    const pending = [ledger, open?.proposal.ledger].flatMap((one) => pendingWrites(one));
+    const pending = [lockTable, open?.proposal.lockTable].flatMap((one) => pendingWrites(one));
     for (const { key } of [...(open?.proposal.records ?? []), ...pending])
       if (matchesKey(body, key)) keys.push(encodeDataKey({ namespace, token, key }));
   }

@@ -20,7 +20,7 @@ import { readPage, type AskReplicas, type PageQuery } from './read-page.js';
 
 interface SerialPageParts {
   readonly namespace: number;
-  readonly coordinator: Pick<SerialCoordinator, 'readSnapshot'>;
+  readonly coordinator: Pick<SerialCoordinator, 'scanPartition'>;
   /** Asks the same quorum of voters each time. */
   readonly query: AskReplicas;
   /** Monotonic time. */
@@ -145,7 +145,7 @@ export class SerialPage {
     const { token, key } = decodeDataKey(dataKey);
     const own = intersect(page, dataOfToken(namespace, token));
     const range = { prefix, wantsValues: content === 'values', ...own };
-    const snapshot = await coordinator.readSnapshot({ namespace, key, range, deadlineMs });
+    const snapshot = await coordinator.scanPartition({ namespace, key, range, deadlineMs });
     return {
       copies: snapshot.copies,
       until: endsAt(own, snapshot.until) ? this.#order.endOf(page) : snapshot.until,

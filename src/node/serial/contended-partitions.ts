@@ -1,7 +1,7 @@
 import type { PartitionAddress } from '../../core/serial/state-format.js';
 import type { Clock } from '../../env/clock.js';
 import { LruCache } from '../../stdx/lru-cache.js';
-import { nameOf } from './lanes.js';
+import { nameOf } from './paxos/registers.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
 
 /** The partitions in which this node recently lost a ballot to another coordinator. */

@@ -2,19 +2,19 @@ import { expected, KvError } from '../../core/errors.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import { partitionText } from '../../core/quote-bytes.js';
 import { SLOT_COUNT } from '../../core/ring/token.js';
-import { unfinishedMsOf } from '../../core/serial/ledger.js';
+import { unfinishedMsOf } from '../../core/serial/lock-table.js';
 import { pause } from '../../env/pause.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import type { ContextParts } from '../services.js';
-import type { Lane } from './lanes.js';
-import type { RangeStateParts } from './range-state.js';
+import type { Register } from './paxos/registers.js';
+import type { RangeStateParts } from './handover/range-state.js';
 import type { SerialCoordinator } from './serial-coordinator.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
 
 interface BarrierParts
   extends
     ContextParts<'clock' | 'random'>,
-    Pick<RangeStateParts, 'lanes' | 'gate' | 'state' | 'acceptor'> {
+    Pick<RangeStateParts, 'registers' | 'gate' | 'state' | 'acceptor'> {
   readonly coordinator: Pick<SerialCoordinator, 'settle' | 'endIntents'>;
 }
 
@@ -43,33 +43,33 @@ const TIMES = { pollMs: 10, waitMs: 200 };
 export class CutBarrier {
   readonly #parts: BarrierParts;
   readonly #cut: Cut;
-  readonly #watcher = (lane: Lane): void => {
-    if (!this.isUnfinished(lane)) return;
+  readonly #watcher = (register: Register): void => {
+    if (!this.isUnfinished(register)) return;
     this.#changes += 1;
-    this.#latest = lane;
+    this.#latest = register;
   };
   #isFenced = false;
   #changes = 0;
-  #latest: Lane | undefined;
-  #failure: { readonly lane: Lane | undefined; readonly error: KvError } | undefined;
+  #latest: Register | undefined;
+  #failure: { readonly register: Register | undefined; readonly error: KvError } | undefined;
 
   constructor(parts: BarrierParts, cut: Cut) {
     this.#parts = parts;
     this.#cut = cut;
-    parts.lanes.watchers.add(this.#watcher);
+    parts.registers.watchers.add(this.#watcher);
   }
 
   close(): void {
-    this.#parts.lanes.watchers.delete(this.#watcher);
+    this.#parts.registers.watchers.delete(this.#watcher);
   }
 
   state(): BarrierState {
     const [first] = this.#unfinished();
-    const lane = first ?? this.#latest;
-    const name = this.#cut.namespaces.find(({ id }) => id === lane?.address.namespace)?.name;
-    const where = lane && name ? ` in ${partitionText(name, lane.address.partition)}` : '';
+    const register = first ?? this.#latest;
+    const name = this.#cut.namespaces.find(({ id }) => id === register?.address.namespace)?.name;
+    const where = register && name ? ` in ${partitionText(name, register.address.partition)}` : '';
     const failure = this.#failure;
-    const cause = failure && failure.lane === lane ? ` (${failure.error.code})` : '';
+    const cause = failure && failure.register === register ? ` (${failure.error.code})` : '';
     return {
       isPassed: this.#isFenced && first === undefined,
       changes: this.#changes,
@@ -87,26 +87,28 @@ export class CutBarrier {
       if (this.#isFenced && this.#unfinished().length === 0) return;
       await pause(clock, TIMES.pollMs, signal);
       if (clock.monotonicMs() < dueMs) continue;
-      await eachAtOnce(this.#unfinished(), SERIAL_LIMITS.settlesAtOnce, async (lane) => {
-        if (!signal.aborted) await this.#attempt(lane, () => this.#finish(lane));
+      await eachAtOnce(this.#unfinished(), SERIAL_LIMITS.settlesAtOnce, async (register) => {
+        if (!signal.aborted) await this.#attempt(register, () => this.#finish(register));
       });
       dueMs = nextMs();
     }
   }
 
-  /** Whether a lane has, or may have, an open proposal or an intent from before the cut. */
-  isUnfinished({ address, open, ledger, damagedBelow }: Lane): boolean {
+  /** Whether a register has, or may have, an open proposal or an intent from before the cut. */
+  isUnfinished({ address, open, lockTable, damagedBelow }: Register): boolean {
     const { cutMs, namespaces } = this.#cut;
     const oldestMs = Math.min(
-      unfinishedMsOf(ledger) ?? Infinity,
-      unfinishedMsOf(open?.proposal.ledger, open?.proposal.version) ?? Infinity,
+      unfinishedMsOf(lockTable) ?? Infinity,
+      unfinishedMsOf(open?.proposal.lockTable, open?.proposal.version) ?? Infinity,
     );
     if (oldestMs > cutMs && damagedBelow === undefined) return false;
     return namespaces.some(({ id }) => id === address.namespace);
   }
 
-  #unfinished(): readonly Lane[] {
-    return [...this.#parts.lanes.unfinished()].filter((lane) => this.isUnfinished(lane));
+  #unfinished(): readonly Register[] {
+    return [...this.#parts.registers.unfinished()].filter((register) =>
+      this.isUnfinished(register),
+    );
   }
 
   async #fence(): Promise<void> {
@@ -118,17 +120,17 @@ export class CutBarrier {
     this.#isFenced = true;
   }
 
-  async #finish(lane: Lane): Promise<void> {
+  async #finish(register: Register): Promise<void> {
     const { coordinator } = this.#parts;
-    const { namespace, partition } = lane.address;
-    if (this.isUnfinished(lane) && lane.lastLedger !== undefined)
+    const { namespace, partition } = register.address;
+    if (this.isUnfinished(register) && register.lastLockTable !== undefined)
       await coordinator.endIntents(namespace, partition);
-    if (this.isUnfinished(lane)) await coordinator.settle(namespace, partition);
+    if (this.isUnfinished(register)) await coordinator.settle(namespace, partition);
   }
 
   /** A failure is only noted, because the work is repeated until the backup gives up. */
-  async #attempt(lane: Lane | undefined, work: () => Promise<void>): Promise<void> {
+  async #attempt(register: Register | undefined, work: () => Promise<void>): Promise<void> {
     const error = await work().catch(expected);
-    if (error instanceof KvError) this.#failure = { lane, error };
+    if (error instanceof KvError) this.#failure = { register, error };
   }
 }

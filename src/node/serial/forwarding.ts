@@ -7,9 +7,9 @@ import type { PartitionAddress } from '../../core/serial/state-format.js';
 import type { Step, StepResult } from '../../core/serial/steps.js';
 import { OperationTimer } from '../routing/operation-timers.js';
 import { provesNotApplied } from '../routing/replica-outcome.js';
-import { withOutcome } from './round-failure.js';
-import { noteOf, type ProposerParts } from './round.js';
-import { votersOf } from './voters.js';
+import { withOutcome } from './paxos/round-failure.js';
+import { noteOf, type ProposerParts } from './paxos/round.js';
+import { votersOf } from './paxos/voters.js';
 
 type Done<T = ClientResult> = (result: T | KvError) => void;
 

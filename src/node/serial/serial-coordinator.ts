@@ -27,23 +27,23 @@ import { ChurnMap } from '../../stdx/churn-map.js';
 import type { ReplicaPlan } from '../routing/replica-plan.js';
 import { neededIn } from '../routing/requirement.js';
 import type { TraceRecorder } from '../routing/trace-recorder.js';
-import type { CompletedCommand, Submission } from './batch.js';
-import { CallCopies } from './call-copies.js';
-import type { Command, Effect, Fallback, Write } from './commands.js';
+import type { CompletedCommand, Submission } from './paxos/batch.js';
+import { CallCopies } from './transactions/call-copies.js';
+import type { Command, Effect, Fallback, Write } from './paxos/commands.js';
 import { forward, forwardingOf, hedgeForward, isFailure, type ForwardRoute } from './forwarding.js';
-import { nameOf, type Lane } from './lanes.js';
-import { Proposer } from './proposer.js';
-import { BODY_HASH, encodeId, hashOf } from './receipts.js';
-import { inKeyOrder } from './repeats.js';
-import { Resolver, type RunStep } from './resolver.js';
-import { failAsRead, withOutcome } from './round-failure.js';
-import type { ProposerParts } from './round.js';
+import { nameOf, type Register } from './paxos/registers.js';
+import { Proposer } from './paxos/proposer.js';
+import { FUNCTION_HASH, encodeId, hashOf } from './receipts/receipts.js';
+import { inKeyOrder } from './receipts/repeats.js';
+import { Resolver, type RunStep } from './transactions/resolver.js';
+import { failAsRead, withOutcome } from './paxos/round-failure.js';
+import type { ProposerParts } from './paxos/round.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
-import type { Snapshot } from './snapshot.js';
-import { StepRouter } from './step-router.js';
-import { votersOf, type Voters } from './voters.js';
-import { readWide } from './wide-snapshot.js';
-import { WideTransactions } from './wide-transaction.js';
+import type { ScannedRange } from './paxos/range-read.js';
+import { StepRouter } from './transactions/step-router.js';
+import { votersOf, type Voters } from './paxos/voters.js';
+import { readSnapshot } from './transactions/snapshot-read.js';
+import { TransactionCoordinator } from './transactions/transaction-coordinator.js';
 
 /** A validated client request. Times are monotonic. */
 export interface SerialOperation {
@@ -60,7 +60,7 @@ export interface HealingRead {
   readonly route: { readonly plan: ReplicaPlan };
 }
 
-interface SnapshotQuery {
+interface ScanQuery {
   readonly namespace: number;
   readonly key: Uint8Array;
   readonly range: PartitionRange;
@@ -97,7 +97,7 @@ export class SerialCoordinator {
   readonly #parts: ProposerParts;
   readonly #proposers = new ChurnMap<string, Proposer>();
   readonly #resolver: Resolver;
-  readonly #transactions: WideTransactions;
+  readonly #transactions: TransactionCoordinator;
   readonly #snapshots = new CallCopies<PartitionSnapshot>();
   /** Runs one step of a transaction across partitions. */
   readonly step: RunStep;
@@ -107,7 +107,7 @@ export class SerialCoordinator {
     const steps = new StepRouter(parts, (address, submission) => this.#submit(address, submission));
     this.step = (task, step) => steps.run(task, step);
     this.#resolver = new Resolver(parts, this.step);
-    this.#transactions = new WideTransactions(
+    this.#transactions = new TransactionCoordinator(
       { context: parts.context, step: this.step, resolver: this.#resolver },
       parts.counters.transactions,
     );
@@ -313,7 +313,7 @@ export class SerialCoordinator {
       read,
     };
     const task = { namespace: address.namespace, deadlineMs, trace };
-    const snapshot = await readWide(parts, task, request).catch(failAsRead);
+    const snapshot = await readSnapshot(parts, task, request).catch(failAsRead);
     return { effect: { kind: 'snapshot', snapshot }, round: { voters, acks: () => [] } };
   }
 
@@ -327,8 +327,8 @@ export class SerialCoordinator {
   }
 
   /** Lets the commands that wait for an intent go on as soon as this node's replica sees it end. */
-  noteLedger({ address, lastLedger }: Lane): void {
-    this.#proposers.get(nameOf(address))?.noteLedger(lastLedger);
+  noteLockTable({ address, lastLockTable }: Register): void {
+    this.#proposers.get(nameOf(address))?.noteLockTable(lastLockTable);
   }
 
   /** Ends the intents that a partition has now. @throws KvError */
@@ -340,7 +340,7 @@ export class SerialCoordinator {
   async finish(namespace: number, partition: Uint8Array, dueMs: number): Promise<void> {
     const areGone = await this.#resolver.endOutcomes({ namespace, partition }, dueMs);
     await this.endIntents(namespace, partition);
-    // A settle would only log a stuck ledger again.
+    // A settle would only log a stuck lock table again.
     if (!areGone) throw new KvError('KV_UNAVAILABLE', 'an intent could not be resolved');
     await this.settle(namespace, partition);
   }
@@ -404,15 +404,15 @@ export class SerialCoordinator {
   }
 
   /** Reads a range of the partition of `key` at one instant. @throws KvError */
-  async readSnapshot({ namespace, key, range, deadlineMs }: SnapshotQuery): Promise<Snapshot> {
+  async scanPartition({ namespace, key, range, deadlineMs }: ScanQuery): Promise<ScannedRange> {
     const result = await new Promise<CompletedCommand | KvError>((done) => {
       const command = { kind: 'scan', range } as const;
       this.#submit(addressOf(namespace, key), { command, deadlineMs, trace: undefined, done });
     });
     if (result instanceof KvError) throw result;
     const { effect } = result;
-    assert(effect.kind === 'scanned' && effect.snapshot !== undefined, 'a scan reads its range');
-    return effect.snapshot;
+    assert(effect.kind === 'scanned' && effect.scanned !== undefined, 'a scan reads its range');
+    return effect.scanned;
   }
 
   /** Fails the operations in progress. Abort `stopping` first. */
@@ -448,16 +448,16 @@ export class SerialCoordinator {
     const { conditions, writes } = transaction;
     const id = encodeId(userIdOf(request) ?? first);
     const isRetry = request.kind === 'transact' && request.isRetry === true;
-    const isBody = request.kind === 'transact' && request.idKey !== undefined;
+    const isFunction = request.kind === 'transact' && request.idKey !== undefined;
     return {
       kind: 'write',
       conditions,
       writes,
       id,
-      hash: isBody ? BODY_HASH : hashOf(transaction),
-      call: first,
+      hash: isFunction ? FUNCTION_HASH : hashOf(transaction),
+      firstVersion: first,
       isRetry,
-      isBody,
+      isFunction,
       turn: request.kind === 'transact' ? request.turn : undefined,
     };
   }

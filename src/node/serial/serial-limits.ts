@@ -32,19 +32,19 @@ export const SERIAL_LIMITS = {
   /** How long a list of commits waits for the next offer to its replica, and its longest length. */
   commitListMs: 20,
   commitListLength: 1_024,
-  /** How long the commit of a decision with a ledger waits. */
+  /** How long the commit of a decision with a lock table waits. */
   lateCommitMs: 100,
   /** Bytes of decisions whose commits are unconfirmed. Above this, records become hints at once. */
   commitBytes: 32 * MIB,
   /** Partitions cached by a replica, and the requests that may wait for one of them. */
-  lanes: 65_536,
-  laneWaiting: 1_024,
+  registers: 65_536,
+  registerWaiting: 1_024,
   /** Bytes of open proposals above which a replica accepts no new writes. */
   openBytes: 64 * MIB,
-  /** Bytes of one ledger without its largest entry, and of all ledgers on a replica. */
-  ledgerBytes: MIB,
-  ledgersBytes: 64 * MIB,
-  /** The largest state that a replica sends. With a ledger, it may otherwise not fit a frame. */
+  /** Bytes of one lock table without its largest entry, and of all lock tables on a replica. */
+  lockTableBytes: MIB,
+  lockTablesBytes: 64 * MIB,
+  /** The largest state that a replica sends. With a lock table, it may otherwise not fit a frame. */
   stateBytes: 15 * MIB,
   /** How long the first attempt of a transaction may keep others waiting. Each retry doubles it. */
   holdMs: 200,

@@ -1,6 +1,6 @@
-import { decodeLedger } from '../../core/serial/ledger.js';
+import { decodeLockTable } from '../../core/serial/lock-table.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
-import type { Lanes } from './lanes.js';
+import type { Registers } from './paxos/registers.js';
 
 type CounterName =
   | 'ballots'
@@ -19,7 +19,7 @@ export interface SerialMetrics extends Readonly<Record<CounterName, Counter>> {
 /** Registers the metrics of serial namespaces. */
 export function serialMetrics(
   metrics: Metrics,
-  lanes: Lanes,
+  registers: Registers,
   lockedKeys: () => number,
 ): SerialMetrics {
   metrics.gaugeFrom(
@@ -27,7 +27,7 @@ export function serialMetrics(
       name: 'kv_serial_open_proposals',
       help: 'Partitions with a proposal that this node has accepted and not committed.',
     },
-    () => lanes.unsettled.size,
+    () => registers.unsettled.size,
   );
   metrics.gaugeFrom(
     {
@@ -35,7 +35,10 @@ export function serialMetrics(
       help: 'Locks of unfinished transactions in the partitions of this node.',
     },
     () =>
-      [...lanes.pending].reduce((sum, { ledger }) => sum + decodeLedger(ledger).intents.length, 0),
+      [...registers.pending].reduce(
+        (sum, { lockTable }) => sum + decodeLockTable(lockTable).intents.length,
+        0,
+      ),
   );
   metrics.gaugeFrom(
     {

@@ -9,44 +9,44 @@ import type {
   SerialRequest,
 } from '../../core/serial/serial-messages.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
-import type { Step as TransactionStep, StepResult } from '../../core/serial/steps.js';
+import type { Step, StepResult } from '../../core/serial/steps.js';
 import type { HlcService } from '../../core/version/hlc.js';
 import { unrecoveredText } from '../../wording/recovery-text.js';
 import type { ContextParts } from '../services.js';
-import type { Acceptor, OnReply } from './acceptor.js';
-import type { CommitQueue } from './commit-queue.js';
-import type { Lane, Lanes } from './lanes.js';
-import type { RangeState } from './range-state.js';
-import type { StepTask } from './resolver.js';
-import { stepDeadlineMs } from './attempt.js';
+import type { Acceptor, OnReply } from './paxos/acceptor.js';
+import type { CommitQueue } from './paxos/commit-queue.js';
+import type { Register, Registers } from './paxos/registers.js';
+import type { RangeState } from './handover/range-state.js';
+import type { StepTask } from './transactions/resolver.js';
+import { stepDeadlineMs } from './transactions/attempt.js';
 
 export interface SerialReplicaParts extends ContextParts<'clock' | 'metadata'> {
   readonly hlc: HlcService;
   readonly readiness: { failure(): KvError | undefined };
   readonly recovery: { hasLostKey(namespace: number, token: number): boolean; isCopy(): boolean };
   readonly isOwned: (address: PartitionAddress) => boolean;
-  readonly lanes: Lanes;
+  readonly registers: Registers;
   readonly acceptor: Acceptor;
   readonly ranges: RangeState;
-  /** Holds commits outside their lanes, until a vote needs a sync anyway. */
+  /** Holds commits outside their registers, until a vote needs a sync anyway. */
   readonly parked: CommitQueue;
   readonly execute: (
     request: ClientRequest,
     remainingMs: number,
     done: (result: ClientResult | KvError) => void,
   ) => void;
-  readonly step: (task: StepTask, step: TransactionStep) => Promise<StepResult>;
+  readonly step: (task: StepTask, step: Step) => Promise<StepResult>;
 }
 
 /** A request about one partition. */
-interface Step {
+interface PendingRequest {
   readonly request: SerialRequest;
   readonly body: PartitionRequest;
   readonly deadlineMs: number;
   readonly done: OnReply;
 }
 
-/** Fences serial requests by placement epoch and passes them to their partition's lane. */
+/** Fences serial requests by placement epoch and passes them to their partition's register. */
 export class SerialReplica {
   readonly #parts: SerialReplicaParts;
 
@@ -144,7 +144,7 @@ export class SerialReplica {
   }
 
   #commitEach(
-    { request, deadlineMs, done }: Omit<Step, 'body'>,
+    { request, deadlineMs, done }: Omit<PendingRequest, 'body'>,
     commits: readonly BareCommit[],
   ): void {
     const { epoch, namespace } = request;
@@ -169,49 +169,49 @@ export class SerialReplica {
     }
   }
 
-  #enter(step: Step): void {
-    const lane = this.#laneOf(step.request);
-    if (lane === undefined) step.done(moved());
-    else if (lane.enter()) this.#answerInTurn(lane, step, undefined);
+  #enter(pending: PendingRequest): void {
+    const register = this.#registerOf(pending.request);
+    if (register === undefined) pending.done(moved());
+    else if (register.enter()) this.#answer(register, pending, undefined);
     else {
-      const refusal = lane.wait(() => {
-        const isMoved = !this.#owns(lane) || this.fenceOf(step.request) !== undefined;
-        this.#answerInTurn(lane, step, isMoved ? moved() : undefined);
+      const refusal = register.wait(() => {
+        const isMoved = !this.#owns(register) || this.fenceOf(pending.request) !== undefined;
+        this.#answer(register, pending, isMoved ? moved() : undefined);
       });
-      if (refusal !== undefined) step.done(refusal);
+      if (refusal !== undefined) pending.done(refusal);
     }
   }
 
-  /** Answers a step that holds its lane's turn. */
-  #answerInTurn(lane: Lane, step: Step, refused: KvError | undefined): void {
+  /** Answers a request that holds its register's mutex. */
+  #answer(register: Register, pending: PendingRequest, refused: KvError | undefined): void {
     const leave: OnReply = (body) => {
-      this.#parts.lanes.leave(lane);
-      step.done(body);
+      this.#parts.registers.leave(register);
+      pending.done(body);
     };
-    const refusal = refused ?? this.#refusalOf(lane.address, step);
-    if (refusal === undefined) this.#parts.acceptor.handle(lane, step.body, leave);
+    const refusal = refused ?? this.#refusalOf(register.address, pending);
+    if (refusal === undefined) this.#parts.acceptor.handle(register, pending.body, leave);
     else leave(refusal);
   }
 
   /** Returns undefined if this node does not own the partition. */
-  #laneOf({ namespace, key: partition }: SerialRequest): Lane | undefined {
-    const { lanes, isOwned } = this.#parts;
-    const lane = lanes.find({ namespace, partition });
-    if (lane !== undefined) return this.#owns(lane) ? lane : undefined;
+  #registerOf({ namespace, key: partition }: SerialRequest): Register | undefined {
+    const { registers, isOwned } = this.#parts;
+    const register = registers.find({ namespace, partition });
+    if (register !== undefined) return this.#owns(register) ? register : undefined;
     const address = { namespace, token: tokenOf(partition), partition };
-    return isOwned(address) ? lanes.of(address) : undefined;
+    return isOwned(address) ? registers.of(address) : undefined;
   }
 
-  #owns(lane: Lane): boolean {
+  #owns(register: Register): boolean {
     const { metadata, isOwned } = this.#parts;
     const epoch = metadata.current()?.metadata.epoch ?? 0;
-    if (lane.ownedEpoch !== epoch && isOwned(lane.address)) lane.ownedEpoch = epoch;
-    return lane.ownedEpoch === epoch;
+    if (register.ownedEpoch !== epoch && isOwned(register.address)) register.ownedEpoch = epoch;
+    return register.ownedEpoch === epoch;
   }
 
   #refusalOf(
     { namespace, token }: PartitionAddress,
-    { body: { kind, isUnanimous }, deadlineMs }: Step,
+    { body: { kind, isUnanimous }, deadlineMs }: PendingRequest,
   ): KvError | undefined {
     const { readiness, recovery, clock } = this.#parts;
     // After a failed write, the disk may hold a vote that memory does not show.

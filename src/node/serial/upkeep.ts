@@ -1,7 +1,7 @@
 import { expected, KvError } from '../../core/errors.js';
 import { PACE } from '../../core/pace-limits.js';
 import { purgePolicyOf } from '../../core/repair/purge-policy.js';
-import { decodeLedger } from '../../core/serial/ledger.js';
+import { decodeLockTable } from '../../core/serial/lock-table.js';
 import type { KeyValue } from '../../core/serial/serial-messages.js';
 import {
   decodeHead,
@@ -12,8 +12,8 @@ import {
 } from '../../core/serial/state-format.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import type { ContextParts } from '../services.js';
-import type { Lane } from './lanes.js';
-import { RECEIPT_KEYS, ReceiptSweep, type ReceiptSweepParts } from './receipt-sweep.js';
+import type { Register } from './paxos/registers.js';
+import { RECEIPT_KEYS, ReceiptSweep, type ReceiptSweepParts } from './receipts/receipt-sweep.js';
 import type { SerialCoordinator } from './serial-coordinator.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
@@ -39,9 +39,9 @@ interface Sweep {
 export class Upkeep {
   readonly #parts: UpkeepParts;
   readonly #headPace: UpkeepPacer;
-  /** The newest entry that each ledger had at some moment. Any up to it is abandoned if it stays. */
-  readonly #ledgersSeen = new WeakMap<
-    Lane,
+  /** The newest entry that each lock table had at some moment. Any up to it is abandoned if it stays. */
+  readonly #lockTablesSeen = new WeakMap<
+    Register,
     { readonly newestMs: number; readonly sinceMs: number }
   >();
   #isStarted = false;
@@ -78,26 +78,30 @@ export class Upkeep {
   }
 
   async #finishAbandoned(): Promise<void> {
-    const { lanes, clock, coordinator, log } = this.#parts;
+    const { registers, clock, coordinator, log } = this.#parts;
     const dueMs = clock.monotonicMs() - SERIAL_LIMITS.openMs;
-    await eachAtOnce([...lanes.unsettled.keys()], SERIAL_LIMITS.settlesAtOnce, async (lane) => {
-      if ((lanes.unsettled.get(lane) ?? Infinity) > dueMs) return;
-      await coordinator
-        .settle(lane.address.namespace, lane.address.partition)
-        .catch((error: unknown) => {
-          log.debug('could not finish an open proposal; will retry', { error: expected(error) });
-        });
-    });
+    await eachAtOnce(
+      [...registers.unsettled.keys()],
+      SERIAL_LIMITS.settlesAtOnce,
+      async (register) => {
+        if ((registers.unsettled.get(register) ?? Infinity) > dueMs) return;
+        await coordinator
+          .settle(register.address.namespace, register.address.partition)
+          .catch((error: unknown) => {
+            log.debug('could not finish an open proposal; will retry', { error: expected(error) });
+          });
+      },
+    );
   }
 
-  /** Goes by how long a lane has had its oldest entry, because a busy lane is never idle. */
+  /** Goes by how long a register has had its oldest entry, because a busy register is never idle. */
   async #finishTransactions(): Promise<void> {
-    const { lanes, clock, coordinator, log } = this.#parts;
+    const { registers, clock, coordinator, log } = this.#parts;
     const nowMs = clock.monotonicMs();
-    await eachAtOnce([...lanes.pending], SERIAL_LIMITS.settlesAtOnce, async (lane) => {
-      const { intents, outcomes } = decodeLedger(lane.ledger);
+    await eachAtOnce([...registers.pending], SERIAL_LIMITS.settlesAtOnce, async (register) => {
+      const { intents, outcomes } = decodeLockTable(register.lockTable);
       const times = [...intents, ...outcomes].map(({ version }) => version.ms);
-      const seen = this.#ledgersSeen.get(lane);
+      const seen = this.#lockTablesSeen.get(register);
       const hasOld = seen !== undefined && times.some((ms) => ms <= seen.newestMs);
       // The coordinator of a large transaction needs longer, and may be too busy to answer.
       const waitMs = Math.max(
@@ -106,9 +110,9 @@ export class Upkeep {
         ...outcomes.map((one) => one.intents.length * SERIAL_LIMITS.holdMsPerPartition),
       );
       if (hasOld && nowMs - seen.sinceMs < waitMs) return;
-      this.#ledgersSeen.set(lane, { newestMs: Math.max(0, ...times), sinceMs: nowMs });
+      this.#lockTablesSeen.set(register, { newestMs: Math.max(0, ...times), sinceMs: nowMs });
       if (!hasOld) return;
-      const { namespace, partition } = lane.address;
+      const { namespace, partition } = register.address;
       await coordinator.finish(namespace, partition, seen.newestMs).catch((error: unknown) => {
         log.debug('could not finish a transaction; will retry', { error: expected(error) });
       });
@@ -176,7 +180,7 @@ export class Upkeep {
   }
 
   async #sweepHead({ key, value }: KeyValue): Promise<void> {
-    const { state, lanes, acceptor, isOwned } = this.#parts;
+    const { state, registers, acceptor, isOwned } = this.#parts;
     const address = decodeStateKey(key);
     if (address === undefined) return;
     if (!isOwned(address)) await this.#removeUnowned(address, key);
@@ -185,8 +189,8 @@ export class Upkeep {
       address.kind === STATE_KIND.head &&
       (decodeHead(key, value)?.ballot.ms ?? 0) <= state.watermarkOf(address)
     ) {
-      const lane = lanes.of(address);
-      await lane.inTurn(() => acceptor.purge(lane));
+      const register = registers.of(address);
+      await register.withMutex(() => acceptor.purge(register));
     }
   }
 

@@ -11,7 +11,7 @@ import { LruCache } from '../../stdx/lru-cache.js';
 import type { Steps } from '../../stdx/steps.js';
 import { findUnavailable } from '../routing/explain.js';
 import { ReplicaPlanCache } from '../routing/replica-plan-cache.js';
-import { votersOf } from '../serial/voters.js';
+import { votersOf } from '../serial/paxos/voters.js';
 import { rangeStarts } from './ranges-view.js';
 
 /** A coordinator, and the replicas that cannot take its reads or writes. */

@@ -5,25 +5,25 @@ import type { PartitionAddress } from '../../core/serial/state-format.js';
 import type { DataKey } from '../../core/version/data-key.js';
 import type { Coordinator } from '../coordinator/coordinator.js';
 import type { PeerMemory } from '../identity/peer-memory.js';
-import { Acceptor } from '../serial/acceptor.js';
-import { BallotGate } from '../serial/ballot-gate.js';
-import { CommitLists } from '../serial/commit-lists.js';
-import { CommitQueue } from '../serial/commit-queue.js';
+import { Acceptor } from '../serial/paxos/acceptor.js';
+import { BallotGate } from '../serial/paxos/ballot-gate.js';
+import { CommitLists } from '../serial/paxos/commit-lists.js';
+import { CommitQueue } from '../serial/paxos/commit-queue.js';
 import { ContendedPartitions } from '../serial/contended-partitions.js';
 import { CutBarrier, type Cut } from '../serial/cut-barrier.js';
 import { FailedOwners } from '../serial/failed-owners.js';
-import { Handover } from '../serial/handover.js';
-import { Lanes, type Lane } from '../serial/lanes.js';
-import { RangeState, type RangeStateParts } from '../serial/range-state.js';
-import { ReceiptFilter } from '../serial/receipt-filter.js';
+import { Handover } from '../serial/handover/handover.js';
+import { Registers, type Register } from '../serial/paxos/registers.js';
+import { RangeState, type RangeStateParts } from '../serial/handover/range-state.js';
+import { ReceiptFilter } from '../serial/receipts/receipt-filter.js';
 import { SERIAL_LIMITS } from '../serial/serial-limits.js';
-import { countLockedKeys } from '../serial/locked-keys.js';
+import { countLockedKeys } from '../serial/transactions/locked-keys.js';
 import { SerialCoordinator } from '../serial/serial-coordinator.js';
 import { serialMetrics } from '../serial/serial-metrics.js';
 import { SerialReplica, type SerialReplicaParts } from '../serial/serial-replica.js';
-import { readRange } from '../serial/snapshot.js';
-import type { HandoverScope, StateHandover } from '../serial/state-handover.js';
-import { StateStore } from '../serial/state-store.js';
+import { readRange } from '../serial/paxos/range-read.js';
+import type { HandoverScope, StateHandover } from '../serial/handover/state-handover.js';
+import { StateStore } from '../serial/paxos/state-store.js';
 import { Upkeep } from '../serial/upkeep.js';
 import type { HintSink, NodeContext } from '../services.js';
 import type { OpenedNode } from './open-node.js';
@@ -43,8 +43,8 @@ export interface SerialServices {
   readonly replica: SerialReplica;
   readonly handover: (scope: HandoverScope) => StateHandover;
   readonly barrier: (cut: Cut) => CutBarrier;
-  /** Returns the partitions with an open proposal, a ledger or damaged state. @throws KvError */
-  unsettled(): Promise<Iterable<Lane>>;
+  /** Returns the partitions with an open proposal, a lock table or damaged state. @throws KvError */
+  unsettled(): Promise<Iterable<Register>>;
   /** Counts the keys that stay locked because another range has no quorum. */
   readonly lockedKeys: () => number;
   start(): void;
@@ -68,7 +68,7 @@ export function wireSerial(
   const lateCommitLists = new CommitLists(context, SERIAL_LIMITS.lateCommitMs);
   const parked = new CommitQueue(node.clock);
   const paxos = wirePaxosState(node, opened, { heal, parked });
-  const { lanes, acceptor, isOwned } = paxos;
+  const { registers, acceptor, isOwned } = paxos;
   const ranges = new RangeState({ ...node, ...paxos });
   const execute = parts.coordinator.executeForwarded.bind(parts.coordinator);
   const replica = new SerialReplica({
@@ -77,14 +77,14 @@ export function wireSerial(
     hlc,
     recovery,
     isOwned,
-    lanes,
+    registers,
     acceptor,
     ranges,
     parked,
     execute,
     step: (task, step) => coordinator.step(task, step),
   });
-  const lockedKeys = (): number => countLockedKeys(context, lanes);
+  const lockedKeys = (): number => countLockedKeys(context, registers);
   const coordinator: SerialCoordinator = new SerialCoordinator({
     ...node,
     context,
@@ -94,12 +94,12 @@ export function wireSerial(
     commitLists,
     lateCommitLists,
     stopping: node.tasks.signal,
-    counters: serialMetrics(node.metrics, lanes, lockedKeys),
+    counters: serialMetrics(node.metrics, registers, lockedKeys),
     contended: new ContendedPartitions(node.clock),
     failedOwners: new FailedOwners(node.clock),
     noteSequence: sequenceRecorder(node, parts.peerMemory),
   });
-  lanes.onLedger = (lane) => coordinator.noteLedger(lane);
+  registers.onLockTable = (register) => coordinator.noteLockTable(register);
   const added = (): number => opened.store.added.counts.tombstones;
   const upkeep = new Upkeep({ ...node, ...paxos, added, hlc, settings, coordinator });
   return {
@@ -109,7 +109,7 @@ export function wireSerial(
     barrier: (cut) => new CutBarrier({ ...node, ...paxos, coordinator }, cut),
     unsettled: async () => {
       await acceptor.open();
-      return lanes.unfinished();
+      return registers.unfinished();
     },
     lockedKeys,
     start: () => followMetadata(node, paxos, upkeep),
@@ -120,15 +120,15 @@ export function wireSerial(
   };
 }
 
-/** Starts the upkeep once the node may store Paxos state, and drops the lanes of moved ranges. */
+/** Starts the upkeep once the node may store Paxos state, and drops the registers of moved ranges. */
 function followMetadata(
   { metadata }: NodeContext,
-  { lanes, isOwned }: RangeStateParts,
+  { registers, isOwned }: RangeStateParts,
   upkeep: Upkeep,
 ): void {
   const follow = (view: ClusterView | undefined): void => {
     if (view === undefined || needsRaise(view.metadata.settings)) return;
-    lanes.keepOnly(isOwned);
+    registers.keepOnly(isOwned);
     upkeep.start();
   };
   follow(metadata.current());
@@ -141,7 +141,7 @@ function wirePaxosState(
   { store, hlc, reserve, late }: OpenedNode,
   { heal, parked }: Pick<SerialParts, 'heal'> & { readonly parked: CommitQueue },
 ): RangeStateParts {
-  const lanes = new Lanes();
+  const registers = new Registers();
   const filter = new ReceiptFilter();
   const state = new StateStore(store, heal);
   const gate = new BallotGate({ hlc, store, settings: late.settings });
@@ -152,7 +152,7 @@ function wirePaxosState(
     store,
     reserve,
     state,
-    lanes,
+    registers,
     gate,
     filter,
     parked,
@@ -160,7 +160,7 @@ function wirePaxosState(
     isOwned,
     readRange: (address, range) => readRange({ store, heal }, address, range),
   });
-  return { state, lanes, gate, filter, acceptor, isOwned };
+  return { state, registers, gate, filter, acceptor, isOwned };
 }
 
 /**

@@ -217,7 +217,7 @@ export class InFlight {
     for (const segment of await this.#tailOf(log))
       for await (const { key, place, value, replacedIn } of entriesOf(log, segment, prefixes)) {
         const isLate = key[0] === HINT_PREFIX ? !place : place && this.#isCutOff(key, value);
-        // The head before may have a ledger, and a partition needs none.
+        // The head before may have a lock table, and a partition needs none.
         const from = isHeadKey(key) ? undefined : replacedIn;
         if (isLate === true && !late.has(byteText(key)))
           late.set(byteText(key), { key: copyBytes(key), from });
@@ -311,7 +311,7 @@ function versionOf(key: Uint8Array, value: Uint8Array): Version | undefined {
   return typeof record === 'object' ? record.version : undefined;
 }
 
-/** Removes the open proposals and the heads with a ledger. The cut has all that they could add. */
+/** Removes the open proposals and the heads with a lock table. The cut has all that they could add. */
 async function dropUnfinished(store: AdoptedLog): Promise<void> {
   for await (const { key } of await store.iterate(OPEN_KEYS)) await store.set(key, undefined);
   for await (const { key } of await store.iterate(PENDING_KEYS)) {

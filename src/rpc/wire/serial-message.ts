@@ -62,8 +62,8 @@ const UNANIMOUS = 0x80;
 /** The position of a ballot's use, times `USE_UNIT`, is added to the tag too. */
 const USES = [undefined, 'write', 'delete', 'finish'] as const;
 const USE_UNIT = 0x20;
-/** Added to the flag of a state's head, if a ledger follows. */
-const WITH_LEDGER = 2;
+/** Added to the flag of a state's head, if a lock table follows. */
+const WITH_LOCK_TABLE = 2;
 /** Ends the ids of a prepare that only deletes. */
 const ONLY_DELETES = new Uint8Array(0);
 const COPY = { none: 0, record: 1, version: 2 } as const;
@@ -293,10 +293,10 @@ function writeReplyBody(fields: FieldWriter, body: SerialReplyBody): FieldWriter
 }
 
 function writeState(fields: FieldWriter, state: PartitionState): FieldWriter {
-  const { head, ledger } = state;
-  fields.u8((head ? 1 : 0) + (ledger ? WITH_LEDGER : 0));
+  const { head, lockTable } = state;
+  fields.u8((head ? 1 : 0) + (lockTable ? WITH_LOCK_TABLE : 0));
   if (head !== undefined) fields.version(head.ballot).version(head.version);
-  if (ledger !== undefined) fields.bytes(ledger);
+  if (lockTable !== undefined) fields.bytes(lockTable);
   fields.optional(state.open, ({ ballot, proposal }) =>
     writeProposal(fields.version(ballot), proposal),
   );
@@ -353,7 +353,7 @@ function readState(fields: FieldReader): PartitionState {
   return {
     kind: 'state',
     head: flags % 2 === 0 ? undefined : { ballot: fields.version(), version: fields.version() },
-    ledger: flags < WITH_LEDGER ? undefined : fields.bytes(),
+    lockTable: flags < WITH_LOCK_TABLE ? undefined : fields.bytes(),
     open: fields.optional(() => ({ ballot: fields.version(), proposal: readProposal(fields) })),
     watermarkMs: fields.u48(),
     copies: fields.list(() => {

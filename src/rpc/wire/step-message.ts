@@ -8,9 +8,9 @@ import {
   writeIntentNames,
   writeOutcome,
   writeReport,
-} from '../../core/serial/ledger.js';
+} from '../../core/serial/lock-table.js';
 import { readReceipt, writeReceipt } from '../../core/serial/receipt.js';
-import type { Call, Part, Step, StepResult } from '../../core/serial/steps.js';
+import type { CallIdentity, Part, Step, StepResult } from '../../core/serial/steps.js';
 import type { PartitionSnapshot } from '../../core/snapshot.js';
 import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';
 import {
@@ -21,8 +21,24 @@ import {
 } from './mode-message.js';
 
 /** The position of a kind is its tag on the wire. */
-const STEP_KINDS = ['intend', 'decide', 'abort', 'resolve', 'forget', 'ledger', 'claim'] as const;
-const RESULT_KINDS = ['held', 'ended', 'repeated', 'aborted', 'ledger', 'done', 'claimed'] as const;
+const STEP_KINDS = [
+  'intend',
+  'decide',
+  'abort',
+  'resolve',
+  'forget',
+  'lockTable',
+  'claim',
+] as const;
+const RESULT_KINDS = [
+  'held',
+  'ended',
+  'repeated',
+  'aborted',
+  'lockTable',
+  'done',
+  'claimed',
+] as const;
 /** The flags of a part. */
 const PART = { keysOnly: 1, hasClaimedId: 2 } as const;
 
@@ -41,7 +57,7 @@ export function writeStep(fields: FieldWriter, step: Step): FieldWriter {
     case 'resolve':
       fields.version(step.attempt).optional(step.version, (one) => fields.version(one));
       return fields.optional(step.outcome, (one) => writeOutcome(fields, one)).version(step.above);
-    case 'ledger':
+    case 'lockTable':
       return fields;
     case 'claim':
       return fields.bytes(step.id).bytes(step.anchor);
@@ -79,7 +95,7 @@ export function readStep(fields: FieldReader): Step {
         outcome: fields.optional(() => readOutcome(fields)),
         above: fields.version(),
       };
-    case 'ledger':
+    case 'lockTable':
       return { kind };
     case 'claim':
       return { kind, id: fields.bytes(), anchor: fields.bytes() };
@@ -115,19 +131,25 @@ function readPart(fields: FieldReader): Part {
   };
 }
 
-function writeCall(fields: FieldWriter, given: Call | undefined): FieldWriter {
-  return fields.optional(given, ({ id, hash, call, isRetry, isBody }) =>
-    fields.bytes(id).u32(hash.hi).u32(hash.lo).version(call).u8(Number(isRetry)).u8(Number(isBody)),
+function writeCall(fields: FieldWriter, given: CallIdentity | undefined): FieldWriter {
+  return fields.optional(given, ({ id, hash, firstVersion, isRetry, isFunction }) =>
+    fields
+      .bytes(id)
+      .u32(hash.hi)
+      .u32(hash.lo)
+      .version(firstVersion)
+      .u8(Number(isRetry))
+      .u8(Number(isFunction)),
   );
 }
 
-function readCall(fields: FieldReader): Call | undefined {
+function readCall(fields: FieldReader): CallIdentity | undefined {
   return fields.optional(() => ({
     id: fields.bytes(),
     hash: { hi: fields.u32(), lo: fields.u32() },
-    call: fields.version(),
+    firstVersion: fields.version(),
     isRetry: fields.u8() !== 0,
-    isBody: fields.u8() !== 0,
+    isFunction: fields.u8() !== 0,
   }));
 }
 
@@ -148,8 +170,8 @@ export function writeStepResult(fields: FieldWriter, result: StepResult): FieldW
       return writeReceipt(fields.bytes(result.receipt.id), result.receipt).list(result.acks, name);
     case 'aborted':
       return fields.u48(result.passedMs);
-    case 'ledger':
-      return fields.optional(result.ledger, (one) => fields.bytes(one));
+    case 'lockTable':
+      return fields.optional(result.lockTable, (one) => fields.bytes(one));
     case 'done':
       return fields;
     case 'claimed':
@@ -183,8 +205,8 @@ export function readStepResult(fields: FieldReader): StepResult {
       return { kind, receipt: readReceipt(fields, fields.bytes()), acks: fields.list(name) };
     case 'aborted':
       return { kind, passedMs: fields.u48() };
-    case 'ledger':
-      return { kind, ledger: fields.optional(() => fields.bytes()) };
+    case 'lockTable':
+      return { kind, lockTable: fields.optional(() => fields.bytes()) };
     case 'done':
       return { kind };
     case 'claimed':

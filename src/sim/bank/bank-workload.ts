@@ -86,12 +86,12 @@ export class BankWorkload implements ModeWorkload {
     if (!(await scheduler.reached(() => this.#pending === 0, SETTLE_MS)))
       findings.add('waits-for-ever', `no result for ${this.#pending} transfers or audits`);
     // Before the final reads, which would finish what the nodes must finish alone.
-    for (let ms = 0; ms < SETTLE_MS && this.#nodesWithLedgers().length > 0; ms += POLL_MS)
+    for (let ms = 0; ms < SETTLE_MS && this.#nodesWithLockTables().length > 0; ms += POLL_MS)
       await scheduler.advance(POLL_MS);
-    if (this.#nodesWithLedgers().length > 0)
+    if (this.#nodesWithLockTables().length > 0)
       findings.add(
         'not-converged',
-        `intents or outcomes are left on ${this.#nodesWithLedgers().join(', ')} after ${SETTLE_MS} ms without faults`,
+        `intents or outcomes are left on ${this.#nodesWithLockTables().join(', ')} after ${SETTLE_MS} ms without faults`,
       );
     await this.#groups.audit(auditor);
     await this.#closeBooks(auditor.client);
@@ -106,7 +106,7 @@ export class BankWorkload implements ModeWorkload {
     return { operations: counts, linearized };
   }
 
-  #nodesWithLedgers(): readonly string[] {
+  #nodesWithLockTables(): readonly string[] {
     const machines = this.#parts.world.cluster.running().map(({ machine }) => machine);
     return machines
       .filter(({ disk }) =>

@@ -4,7 +4,7 @@ import { expected, KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
 import type { Random } from '../../env/random.js';
-import { hasApplied } from '../../node/serial/receipts.js';
+import { hasApplied } from '../../node/serial/receipts/receipts.js';
 import type { BackupLogs } from '../../restore/backup-log.js';
 import { logsAt } from '../../restore/backup-moment.js';
 import { BackupOwners } from '../../restore/backup-owners.js';

@@ -5,7 +5,7 @@ import type { ClientConnection } from '../../../src/client/transport.js';
 import { KvError } from '../../../src/core/errors.js';
 import { isWrite, type ClientResult } from '../../../src/core/operations.js';
 import { DirectReplica } from '../../../src/node/coordinator/direct-replica.js';
-import { Acceptor } from '../../../src/node/serial/acceptor.js';
+import { Acceptor } from '../../../src/node/serial/paxos/acceptor.js';
 import type { ScheduledFault } from '../../../src/sim/faults/fault.js';
 import { both, expectCaught, inMethod } from '../../support/sim/find-violation.js';
 import { keepNoHints } from '../keep-no-hints.js';
@@ -79,9 +79,9 @@ const asksForNoHint = inConnections(() => (right) => (request, remainingMs, done
 
 /** A replica reads a serial key by what it has committed. Only a direct read inspects without keys or a range. */
 const ignoresOpenProposal = inMethod(Acceptor.prototype, 'handle', (right) => {
-  return function (this: Acceptor, ...[lane, request, done]) {
+  return function (this: Acceptor, ...[register, request, done]) {
     const isDirect = request.kind === 'inspect' && request.keys.length === 0 && !request.range;
-    right.call(this, lane, request, (reply) => {
+    right.call(this, register, request, (reply) => {
       const isState = !(reply instanceof KvError) && reply.kind === 'state';
       done(isDirect && isState ? { ...reply, open: undefined } : reply);
     });

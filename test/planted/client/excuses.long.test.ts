@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { Dispatcher } from '../../../src/client/operations/dispatcher.js';
 import { KvError } from '../../../src/core/errors.js';
 import { CorruptHealer } from '../../../src/node/coordinator/corrupt-healer.js';
-import { WideTransactions } from '../../../src/node/serial/wide-transaction.js';
+import { TransactionCoordinator } from '../../../src/node/serial/transactions/transaction-coordinator.js';
 import { equalBytes } from '../../../src/stdx/bytes.js';
 import { both, expectCaught, inMethod, scripted } from '../../support/sim/find-violation.js';
 
@@ -47,7 +47,7 @@ const noReads = inMethod(
 );
 
 const noWideTransactions = inMethod(
-  WideTransactions.prototype,
+  TransactionCoordinator.prototype,
   'transact',
   () => () => Promise.reject(new KvError('KV_STORE_FAILED', 'the ledger cannot be written')),
 );

@@ -4,10 +4,10 @@ import { Dispatcher } from '../../../src/client/operations/dispatcher.js';
 import { KvError } from '../../../src/core/errors.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { pause } from '../../../src/env/pause.js';
-import { Draft } from '../../../src/node/serial/draft.js';
-import { StepDraft } from '../../../src/node/serial/step-draft.js';
-import { StepRouter } from '../../../src/node/serial/step-router.js';
-import { WideTransactions } from '../../../src/node/serial/wide-transaction.js';
+import { Draft } from '../../../src/node/serial/paxos/draft.js';
+import { StepDraft } from '../../../src/node/serial/transactions/step-draft.js';
+import { StepRouter } from '../../../src/node/serial/transactions/step-router.js';
+import { TransactionCoordinator } from '../../../src/node/serial/transactions/transaction-coordinator.js';
 import { InFlight } from '../../../src/restore/by-node/in-flight.js';
 import { LogReader } from '../../../src/restore/log-reader.js';
 import { utf8Decode } from '../../../src/stdx/bytes.js';
@@ -43,7 +43,7 @@ const staleAudits = inMethod(KvClient.prototype, 'transaction', (right) => {
 
 /** A call locks before it knows its quorums, and keeps the locks although `decide` never left. */
 const lockingBlindly = both(
-  inMethod(WideTransactions.prototype, 'checkQuorums', () => () => Promise.resolve()),
+  inMethod(TransactionCoordinator.prototype, 'checkQuorums', () => () => Promise.resolve()),
   inMethod(
     StepRouter.prototype,
     'run',

@@ -5,11 +5,11 @@ import { ballotAt, type QuorumState } from '../../../src/core/serial/paxos-rules
 import { encodeDataKey } from '../../../src/core/version/data-key.js';
 import { decodeRecord, encodeRecord } from '../../../src/core/version/record-codec.js';
 import { Recovery } from '../../../src/node/repair/recovery.js';
-import { Acceptor } from '../../../src/node/serial/acceptor.js';
-import { BallotGate } from '../../../src/node/serial/ballot-gate.js';
-import { Handover } from '../../../src/node/serial/handover.js';
-import { Lane } from '../../../src/node/serial/lanes.js';
-import { Round } from '../../../src/node/serial/round.js';
+import { Acceptor } from '../../../src/node/serial/paxos/acceptor.js';
+import { BallotGate } from '../../../src/node/serial/paxos/ballot-gate.js';
+import { Handover } from '../../../src/node/serial/handover/handover.js';
+import { Register } from '../../../src/node/serial/paxos/registers.js';
+import { Round } from '../../../src/node/serial/paxos/round.js';
 import { SerialCoordinator } from '../../../src/node/serial/serial-coordinator.js';
 import { SerialReplica } from '../../../src/node/serial/serial-replica.js';
 import { assert } from '../../../src/stdx/assert.js';
@@ -139,9 +139,9 @@ const forgettingKept = inMethod(
   Acceptor.prototype,
   'load',
   (right) =>
-    async function (this: Acceptor, lane) {
-      const head = await right.call(this, lane);
-      lane.kept = [];
+    async function (this: Acceptor, register) {
+      const head = await right.call(this, register);
+      register.kept = [];
       return head;
     },
 );
@@ -149,7 +149,7 @@ const forgettingKept = inMethod(
 const notFencing = inMethod(BallotGate.prototype, 'fence', () => () => undefined);
 const notSettling = inMethod(SerialCoordinator.prototype, 'settle', () => () => Promise.resolve());
 
-/** Its read of the ledger would finish an open proposal too. */
+/** Its read of the lock table would finish an open proposal too. */
 const notEndingIntents = inMethod(
   SerialCoordinator.prototype,
   'endIntents',
@@ -165,7 +165,7 @@ const BUGS: readonly (readonly [bug: string, story: keyof typeof SCENARIOS, plan
   [
     'a promise overtakes an accept',
     'prepareDuringSync',
-    inMethod(Lane.prototype, 'enter', () => () => true),
+    inMethod(Register.prototype, 'enter', () => () => true),
   ],
   [
     'a read trusts one accept',

@@ -1,13 +1,13 @@
 import { expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
-import { Acceptor } from '../../../src/node/serial/acceptor.js';
+import { Acceptor } from '../../../src/node/serial/paxos/acceptor.js';
 import { CutBarrier } from '../../../src/node/serial/cut-barrier.js';
-import { LedgerDraft } from '../../../src/node/serial/ledger-draft.js';
-import { Resolver } from '../../../src/node/serial/resolver.js';
-import { Round } from '../../../src/node/serial/round.js';
+import { LockTableDraft } from '../../../src/node/serial/transactions/lock-table-draft.js';
+import { Resolver } from '../../../src/node/serial/transactions/resolver.js';
+import { Round } from '../../../src/node/serial/paxos/round.js';
 import { SerialCoordinator } from '../../../src/node/serial/serial-coordinator.js';
-import { StepDraft } from '../../../src/node/serial/step-draft.js';
-import { WideTransactions } from '../../../src/node/serial/wide-transaction.js';
+import { StepDraft } from '../../../src/node/serial/transactions/step-draft.js';
+import { TransactionCoordinator } from '../../../src/node/serial/transactions/transaction-coordinator.js';
 import { LogReader } from '../../../src/restore/log-reader.js';
 import { auditProblems } from '../../../src/sim/bank/check-books.js';
 import type { Cell, Change, SerialIntent } from '../../../src/sim/serial/check-serial.js';
@@ -171,19 +171,19 @@ const unstoredAbort = inMethod(StepDraft.prototype, 'abort', () => () => ({
 }));
 
 const unlockedReads = inMethod(
-  LedgerDraft.prototype,
+  LockTableDraft.prototype,
   'addIntent',
   (right) =>
-    function (this: LedgerDraft, intent) {
+    function (this: LockTableDraft, intent) {
       right.call(this, { ...intent, reads: [] });
     },
 );
 
 const blindReaders = inMethod(
-  LedgerDraft.prototype,
+  LockTableDraft.prototype,
   'blockerOf',
   (right) =>
-    function (this: LedgerDraft, access) {
+    function (this: LockTableDraft, access) {
       return right.call(this, { ...access, reads: [] });
     },
 );
@@ -198,7 +198,7 @@ const forgettingFirst = inMethod(
     },
 );
 
-const unrenewedLedger = inMethod(
+const unrenewedLockTable = inMethod(
   SerialCoordinator.prototype,
   'settle',
   () => () => Promise.resolve(),
@@ -212,12 +212,12 @@ const unfenced = inMethod(
 
 const separateExpiries = both(
   inMethod(StepDraft.prototype, 'hasLapsed', () => () => false),
-  inMethod(LedgerDraft.prototype, 'delaysExpiry', () => () => false),
+  inMethod(LockTableDraft.prototype, 'delaysExpiry', () => () => false),
 );
 
 /** The other partitions look for a receipt too, in case it has no claim. */
 const receiptInDecider = both(
-  inMethod(WideTransactions.prototype, 'anchorOf', () => (_, decider) => decider),
+  inMethod(TransactionCoordinator.prototype, 'anchorOf', () => (_, decider) => decider),
   inMethod(
     StepDraft.prototype,
     'run',
@@ -234,9 +234,9 @@ const noRoomToFinish = inMethod(
   Acceptor.prototype,
   'handle',
   (right) =>
-    function (this: Acceptor, ...[lane, request, done]) {
+    function (this: Acceptor, ...[register, request, done]) {
       const isFinish = 'use' in request && request.use === 'finish';
-      right.call(this, lane, isFinish ? { ...request, use: 'write' } : request, done);
+      right.call(this, register, isFinish ? { ...request, use: 'write' } : request, done);
     },
 );
 
@@ -266,7 +266,7 @@ const BUGS: readonly (readonly [bug: string, story: Story, plant: Plant, complai
   ['a key that is only read gets no intent', writeSkew, unlockedReads, NO_ORDER],
   ['readers ignore intents', getAfterAnswer, blindReaders, NO_ORDER],
   ['an outcome goes before its intents', getAfterAnswer, forgettingFirst, NO_ORDER],
-  ['an outcome is purged while an owner is away', ownerAwayPastGrace, unrenewedLedger, NO_ORDER],
+  ['an outcome is purged while an owner is away', ownerAwayPastGrace, unrenewedLockTable, NO_ORDER],
   ['an outcome applies a late intent', lateDuplicate, unfenced, NO_ORDER],
   ['each partition judges expiry alone', lockExpires, separateExpiries, NO_ORDER],
   ['the decider keeps the receipt', repeatWithOtherDecider, receiptInDecider, NO_ORDER],

@@ -1,5 +1,5 @@
 import { describe, it } from 'vitest';
-import { Draft } from '../../../src/node/serial/draft.js';
+import { Draft } from '../../../src/node/serial/paxos/draft.js';
 import type { ScheduledFault } from '../../../src/sim/faults/fault.js';
 import { ExpiryClock } from '../../../src/store/expiry-clock.js';
 import { DurableHlc } from '../../../src/store/hlc-service.js';

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import type * as AcceptorModule from '../../../src/core/paxos/acceptor.js';
 import type * as RulesModule from '../../../src/core/serial/paxos-rules.js';
-import { BallotGate } from '../../../src/node/serial/ballot-gate.js';
+import { BallotGate } from '../../../src/node/serial/paxos/ballot-gate.js';
 import type { SimOptions } from '../../../src/sim/run/sim-options.js';
 import type * as BytesModule from '../../../src/stdx/bytes.js';
 import { checkCopy } from '../../../src/store/background-store.js';

@@ -1,5 +1,5 @@
 import type {
-  Call,
+  TimedOperation,
   ConcurrentHistory,
   Model,
 } from '../../../src/sim/check/linearizability/model.js';
@@ -28,8 +28,8 @@ function choicesOf<T>(items: readonly T[]): readonly (readonly T[])[] {
 }
 
 function someOrder<State extends string | number, Operation>(
-  left: readonly Call<Operation>[],
-  order: readonly Call<Operation>[],
+  left: readonly TimedOperation<Operation>[],
+  order: readonly TimedOperation<Operation>[],
   model: Model<State, Operation>,
 ): boolean {
   if (left.length === 0) return keepsRealTime(order) && isAllowed(order, model);
@@ -44,12 +44,12 @@ function someOrder<State extends string | number, Operation>(
   );
 }
 
-function keepsRealTime(order: readonly Call<unknown>[]): boolean {
+function keepsRealTime(order: readonly TimedOperation<unknown>[]): boolean {
   return order.every((call, i) => order.slice(i + 1).every((next) => next.endAt >= call.startAt));
 }
 
 function isAllowed<State extends string | number, Operation>(
-  order: readonly Call<Operation>[],
+  order: readonly TimedOperation<Operation>[],
   model: Model<State, Operation>,
 ): boolean {
   let state: State | undefined = model.initial;

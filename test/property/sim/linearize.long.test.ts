@@ -2,7 +2,7 @@ import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { linearize } from '../../../src/sim/check/linearizability/linearize.js';
 import type {
-  Call,
+  TimedOperation,
   ConcurrentHistory,
   Model,
   PossibleEffect,
@@ -69,7 +69,7 @@ const places = fc.nat(12);
 
 function callsOf<Operation>(
   operations: fc.Arbitrary<Operation>,
-): fc.Arbitrary<readonly Call<Operation>[]> {
+): fc.Arbitrary<readonly TimedOperation<Operation>[]> {
   const call = fc
     .tuple(operations, places, places)
     .map(([operation, a, b]) => ({ operation, startAt: Math.min(a, b), endAt: Math.max(a, b) }));

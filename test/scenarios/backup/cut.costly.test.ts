@@ -3,7 +3,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import { pause } from '../../../src/env/pause.js';
 import { BackupPart } from '../../../src/node/backup/backup-part.js';
-import { Acceptor } from '../../../src/node/serial/acceptor.js';
+import { Acceptor } from '../../../src/node/serial/paxos/acceptor.js';
 import { NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
 import { utf8Decode } from '../../../src/stdx/bytes.js';
 import { backUp, endOfBackup, MemoryMount, SPEC } from '../../support/backup/backup-cluster.js';
@@ -19,7 +19,12 @@ import {
 import { RestoredCluster } from '../../support/restore/by-node.js';
 import { restore } from '../../support/restore/run-restore.js';
 import { A, B, SerialCluster, via, X, Y } from '../../support/serial/serial-cluster.js';
-import { add, put, transact, wideCluster } from '../../support/serial/wide-cluster.js';
+import {
+  add,
+  put,
+  transact,
+  transactionCluster,
+} from '../../support/serial/transaction-cluster.js';
 import { inMethod } from '../../support/sim/find-violation.js';
 
 const NODES = ['n1', 'n2', 'n3'];
@@ -35,7 +40,7 @@ function mounted(cluster: BootedCluster, mount = new MemoryMount()) {
 
 async function bank({ collects = true } = {}) {
   const backupFiles = new MemoryMount();
-  const stage = await wideCluster((cluster) => {
+  const stage = await transactionCluster((cluster) => {
     withLittleUpkeep(cluster);
     cluster.observer = LOG_FINDER;
     const { logLimits } = cluster;
@@ -81,8 +86,9 @@ function losing(isLost: (partition: string) => boolean) {
     Acceptor.prototype,
     'handle',
     (right) =>
-      function (this: Acceptor, ...[lane, request, done]) {
-        if (!isLost(utf8Decode(lane.address.partition))) right.call(this, lane, request, done);
+      function (this: Acceptor, ...[register, request, done]) {
+        if (!isLost(utf8Decode(register.address.partition)))
+          right.call(this, register, request, done);
         else done(new KvError('KV_UNREACHABLE', 'the message is lost'));
       },
   )();

@@ -9,7 +9,12 @@ import { utf8Encode } from '../../../src/stdx/bytes.js';
 import type { BootedCluster } from '../../support/cluster/booted-cluster.js';
 import { FeedCluster } from '../../support/feed/feed-cluster.js';
 import { addNamespace } from '../../support/restore/backup-dir.js';
-import { absent, add, transact, wideCluster } from '../../support/serial/wide-cluster.js';
+import {
+  absent,
+  add,
+  transact,
+  transactionCluster,
+} from '../../support/serial/transaction-cluster.js';
 
 const IDS = Array.from({ length: 20 }, (_, i) => `payment-${i}`);
 let mirrors = 0;
@@ -71,7 +76,7 @@ it('the workers of a prefix together copy all ids, although replicas have missed
 });
 
 it('the id of a transaction is copied although its intent is still there', async () => {
-  const { cluster, hooks, send } = await wideCluster();
+  const { cluster, hooks, send } = await transactionCluster();
   await addNamespace(cluster, 'copy', { mode: 'serial' });
   // The partition that writes decides, so the first one gets its receipt only with the `resolve`.
   const payAll = (namespace: string) =>

@@ -4,7 +4,12 @@ import { NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
 import type { BootedCluster } from '../../support/cluster/booted-cluster.js';
 import { collect } from '../../support/scan/scan-cluster.js';
 import { SerialCluster, A, B, C, via, X, Y } from '../../support/serial/serial-cluster.js';
-import { present, put, transact, wideCluster } from '../../support/serial/wide-cluster.js';
+import {
+  present,
+  put,
+  transact,
+  transactionCluster,
+} from '../../support/serial/transaction-cluster.js';
 
 const FEED = { changesMs: 86_400_000 };
 
@@ -28,7 +33,7 @@ it.each([
   ['refused', 'resolve', [present('voucher')]],
   ['aborted', 'decide', []],
 ] as const)('a transaction that is %s changes nothing in the feed', async (_, lost, conditions) => {
-  const { cluster, hooks, send, call, wait } = await wideCluster(undefined, FEED);
+  const { cluster, hooks, send, call, wait } = await transactionCluster(undefined, FEED);
   await call(transact([put('old', 'old')]));
   await wait(100);
   const poll = await poller(cluster);
@@ -40,7 +45,7 @@ it.each([
 });
 
 it('delivers a transaction that was acknowledged while its keys are still locked', async () => {
-  const { cluster, hooks, call } = await wideCluster(undefined, FEED);
+  const { cluster, hooks, call } = await transactionCluster(undefined, FEED);
   const poll = await poller(cluster);
   hooks.intercept = lose('resolve');
   await call(transact(GIFTS));
@@ -49,7 +54,7 @@ it('delivers a transaction that was acknowledged while its keys are still locked
 });
 
 it('delivers a write beside a later transaction on its key that is refused', async () => {
-  const { cluster, hooks, call, wait } = await wideCluster(undefined, FEED);
+  const { cluster, hooks, call, wait } = await transactionCluster(undefined, FEED);
   const poll = await poller(cluster);
   await call(transact(GIFTS));
   await wait(10);

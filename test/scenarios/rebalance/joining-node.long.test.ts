@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { Acceptor } from '../../../src/node/serial/acceptor.js';
+import { Acceptor } from '../../../src/node/serial/paxos/acceptor.js';
 import { createNamespace, NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { withLittleUpkeep } from '../../support/cluster/booted-cluster.js';

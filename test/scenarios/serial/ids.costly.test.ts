@@ -11,8 +11,8 @@ import {
   present,
   put,
   transact,
-  wideCluster,
-} from '../../support/serial/wide-cluster.js';
+  transactionCluster,
+} from '../../support/serial/transaction-cluster.js';
 
 const ID = { id: 'pay' };
 const HOUR_MS = 3_600_000;
@@ -24,7 +24,7 @@ describe.each([
   const writes = [add(from, -5), add(to, 7)];
 
   it('applies once if the writes come in another order, and returns their sums in that order', async () => {
-    const { call, read } = await wideCluster();
+    const { call, read } = await transactionCluster();
     const conditions = [absent(`${to}:closed`), absent(`${from}:closed`)];
     expect(await call(transact(writes, conditions, ID))).toMatchObject({ sums: [-5n, 7n] });
     expect(
@@ -34,7 +34,7 @@ describe.each([
   });
 
   it('applies once if both orders run at the same time', async () => {
-    const { cluster, send, read } = await wideCluster();
+    const { cluster, send, read } = await transactionCluster();
     const results = await cluster.run(
       Promise.all([
         send(transact(writes, [], ID), 'n1'),
@@ -46,7 +46,7 @@ describe.each([
   });
 
   it('repeats a refusal with the position of the condition in the repeat', async () => {
-    const { call } = await wideCluster();
+    const { call } = await transactionCluster();
     const conditions = [absent(to), present(from)];
     expect(await call(transact(writes, conditions, ID))).toMatchObject({ condition: { index: 1 } });
     await call(transact([add(from, 1)]));
@@ -60,7 +60,7 @@ describe.each([
   });
 
   it('refuses other keys and a function, and says that the first call has applied', async () => {
-    const { cluster, call, read } = await wideCluster();
+    const { cluster, call, read } = await transactionCluster();
     const { client: kv } = cluster.client('c');
     await call(transact(writes, [], ID));
     const reused = {
@@ -76,7 +76,7 @@ describe.each([
   });
 
   it('is found in any order after the upgrade, although it has no claim', async () => {
-    const { cluster, call, wait, read } = await wideCluster((one) => {
+    const { cluster, call, wait, read } = await transactionCluster((one) => {
       withLittleUpkeep(one);
       one.settings = { ...one.settings, finishedFormat: 12 };
     });
@@ -101,7 +101,7 @@ describe.each([
 });
 
 it('a claim lasts as long as a receipt that is stored many hours after it', async () => {
-  const { cluster, hooks, send, call, wait, read } = await wideCluster();
+  const { cluster, hooks, send, call, wait, read } = await transactionCluster();
   const pass = async (ms: number): Promise<void> => {
     for (const name of ['n1', 'n2', 'n3']) cluster.stepClock(name, ms);
     await wait(30_000);
@@ -128,7 +128,7 @@ describe.each([
   const free: TransactionWrite = { kind: 'delete', key: utf8Encode(seat) };
 
   async function takenSeat() {
-    const stage = await wideCluster();
+    const stage = await transactionCluster();
     await stage.call(transact([put(seat, 'eve')]));
     let calls = 0;
     /** Builds the commit of a new call. Sending it again sends a copy of that call. */

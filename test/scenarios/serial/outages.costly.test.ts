@@ -9,15 +9,15 @@ import {
   put,
   snapshot,
   transact,
-  wideCluster,
-} from '../../support/serial/wide-cluster.js';
+  transactionCluster,
+} from '../../support/serial/transaction-cluster.js';
 
 const LOST = ['n4', 'n5'];
 const LEFT = ['n1', 'n2', 'n3'];
 
 /** Five nodes. Without n4 and n5, the key `lost` has one owner left, which is n1. */
 async function fiveNodes() {
-  const stage = await wideCluster(undefined, {}, 5);
+  const stage = await transactionCluster(undefined, {}, 5);
   const { cluster } = stage;
   const ownedBy = (...names: string[]): string =>
     cluster.keyWhere('n1', (owners) => names.every((name) => owners.includes(name)));
@@ -41,7 +41,7 @@ async function fiveNodes() {
 
 describe('a transaction with a range that has no quorum', () => {
   it.each(LEFT)('locks nothing on %s, and says that it was not applied', async (node) => {
-    const { call, kill, wait, read, ledgers, lost, healthy } = await fiveNodes();
+    const { call, kill, wait, read, lockTables, lost, healthy } = await fiveNodes();
     kill();
     await wait(500);
     for (const request of [
@@ -53,7 +53,7 @@ describe('a transaction with a range that has no quorum', () => {
         code: 'KV_UNAVAILABLE',
         outcome: 'not_applied',
       });
-    expect(ledgers(LEFT)).toBe(0);
+    expect(lockTables(LEFT)).toBe(0);
     expect(await read(healthy)).toEqual([undefined]);
   });
 
@@ -124,7 +124,7 @@ describe('after the decider was lost in mid-flight', () => {
 });
 
 it('a transaction that only reads starts again if it has lost a lock', async () => {
-  const { cluster, hooks, send, call, wait } = await wideCluster();
+  const { cluster, hooks, send, call, wait } = await transactionCluster();
   await call(transact([put('a', 'x')]));
   const gate = Promise.withResolvers<undefined>();
   hooks.intercept = (step, _, run) => {

@@ -1,9 +1,15 @@
 import { expect, it } from 'vitest';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
-import { add, put, snapshot, transact, wideCluster } from '../../support/serial/wide-cluster.js';
+import {
+  add,
+  put,
+  snapshot,
+  transact,
+  transactionCluster,
+} from '../../support/serial/transaction-cluster.js';
 
 it('a time to live counts from the commit of a slow transaction, and no other expiry moves', async () => {
-  const { cluster, hooks, send, call, wait } = await wideCluster();
+  const { cluster, hooks, send, call, wait } = await transactionCluster();
   const nowMs = (): number => cluster.machine('n1').clock.wallMs();
   const expiriesOf = async (...keys: string[]): Promise<(number | undefined)[]> => {
     const result = await call(snapshot(keys));

@@ -3,8 +3,8 @@ import { KvError } from '../../../src/core/errors.js';
 import type { ClientRequest, ClientResult } from '../../../src/core/operations.js';
 import type { Step, StepResult } from '../../../src/core/serial/steps.js';
 import { formatVersion } from '../../../src/core/version/version.js';
-import { LaneWrite } from '../../../src/node/serial/lane-write.js';
-import { Resolver } from '../../../src/node/serial/resolver.js';
+import { RegisterWrite } from '../../../src/node/serial/paxos/register-write.js';
+import { Resolver } from '../../../src/node/serial/transactions/resolver.js';
 import { NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 import { withLittleUpkeep } from '../../support/cluster/booted-cluster.js';
@@ -16,10 +16,10 @@ import {
   put,
   snapshot,
   transact,
-  wideCluster,
-} from '../../support/serial/wide-cluster.js';
+  transactionCluster,
+} from '../../support/serial/transaction-cluster.js';
 
-type Stage = Awaited<ReturnType<typeof wideCluster>>;
+type Stage = Awaited<ReturnType<typeof transactionCluster>>;
 
 /** On a new node, `a` decides this, and `b` gets the intent. */
 const TRANSFER = [add('a', -1), add('b', 1)];
@@ -43,7 +43,7 @@ function versionAt({ cluster }: Stage, writerLo = 1) {
 
 describe('a transaction across partitions', () => {
   it('applies whole with one version, or names its first failed condition, and leaves nothing', async () => {
-    const { call, read, wait, ledgers } = await wideCluster();
+    const { call, read, wait, lockTables } = await transactionCluster();
     const written = await call(transact([add('a', 5), put('c', 'x'), add('b', 7)]));
     expect(written).toMatchObject({ sums: [5n, 7n], repeated: false });
     const { version } = written as ClientResult;
@@ -59,11 +59,11 @@ describe('a transaction across partitions', () => {
     });
     expect(await read('a', 'b', 'c')).toEqual(['5', '7', 'x']);
     await wait(200);
-    expect(ledgers()).toBe(0);
+    expect(lockTables()).toBe(0);
   });
 
   it('takes hundreds of partitions', async () => {
-    const { call, read } = await wideCluster();
+    const { call, read } = await transactionCluster();
     const keys = Array.from({ length: 300 }, (_, i) => `k${i}`);
     expect(await call(transact(keys.map((key) => put(key, key))))).toMatchObject({
       kind: 'written',
@@ -73,7 +73,7 @@ describe('a transaction across partitions', () => {
 
   it('counts against the limit of each partition that it writes', async () => {
     const keyLimit = { count: 1, periodMs: 3_600_000 };
-    const { call } = await wideCluster(undefined, { keyLimit });
+    const { call } = await transactionCluster(undefined, { keyLimit });
     await call(transact(TRANSFER));
     expect(await call(transact([add('c', 1), add('b', 1)]))).toMatchObject({
       code: 'KV_RATE_LIMITED',
@@ -82,7 +82,7 @@ describe('a transaction across partitions', () => {
   });
 
   it('goes on while one node is dead', async () => {
-    const { cluster, call, read } = await wideCluster();
+    const { cluster, call, read } = await transactionCluster();
     cluster.kill('n2');
     for (let i = 0; i < 5; i++)
       expect(await call(transact(TRANSFER), i % 2 === 0 ? 'n1' : 'n3')).toMatchObject({
@@ -92,7 +92,7 @@ describe('a transaction across partitions', () => {
   });
 
   it('keeps the total in every snapshot, while transfers cross on three nodes', async () => {
-    const { cluster, send, valuesIn, read } = await wideCluster();
+    const { cluster, send, valuesIn, read } = await transactionCluster();
     const keys = ['a', 'b', 'c', 'd'];
     const work = async (worker: number): Promise<void> => {
       for (let i = 0; i < 12; i++) {
@@ -116,7 +116,7 @@ describe('a transaction across partitions', () => {
   });
 
   it('applies an id once, whichever partition decides', async () => {
-    const { call, read } = await wideCluster();
+    const { call, read } = await transactionCluster();
     const pay = transact(TRANSFER, [], { id: 'pay' });
     for (const other of ['x', 'y']) await call(transact([add('b', 0), add(other, 0)]));
     expect(await call(pay)).toMatchObject({ sums: [-1n, 1n], repeated: false });
@@ -126,7 +126,7 @@ describe('a transaction across partitions', () => {
   });
 
   it('does not let two that check each other both commit', async () => {
-    const { cluster, send } = await wideCluster();
+    const { cluster, send } = await transactionCluster();
     const results = await cluster.run(
       Promise.all([
         send(transact([put('a', '1')], [absent('b')]), 'n1'),
@@ -144,7 +144,7 @@ describe('after its coordinator has stopped', () => {
     ['decide', [undefined, undefined]],
     ['resolve', ['-1', '1']],
   ] as const)('before `%s`, the next reader ends it', async (kind, values) => {
-    const stage = await wideCluster();
+    const stage = await transactionCluster();
     delay(stage, kind);
     void stage.send(transact(TRANSFER));
     await stage.wait(50);
@@ -153,7 +153,7 @@ describe('after its coordinator has stopped', () => {
   });
 
   it('a direct read and a scan see the answered transaction', async () => {
-    const stage = await wideCluster();
+    const stage = await transactionCluster();
     const { client: kv } = stage.cluster.client('c');
     const where = { namespace: NAMESPACE };
     await stage.cluster.run(kv.get('b', where));
@@ -173,7 +173,7 @@ describe('after its coordinator has stopped', () => {
   });
 
   it('full disks refuse new transactions, but end this one', async () => {
-    const stage = await wideCluster();
+    const stage = await transactionCluster();
     delay(stage, 'resolve');
     await stage.call(transact(TRANSFER));
     for (const name of ['n1', 'n2', 'n3']) stage.cluster.machine(name).disk.setFreeBytes(1 << 20);
@@ -184,11 +184,11 @@ describe('after its coordinator has stopped', () => {
     });
     expect(await stage.read('b')).toEqual(['1']);
     await stage.wait(10_000);
-    expect(stage.ledgers()).toBe(0);
+    expect(stage.lockTables()).toBe(0);
   });
 
   it('no purge passes it while it cannot be ended', async () => {
-    const stage = await wideCluster((cluster) => {
+    const stage = await transactionCluster((cluster) => {
       cluster.startOptions = { vnodes: 4, repairCycleMs: 15_000 };
       cluster.settings = { ...cluster.settings, graceMs: 15_000, hintWindowMs: 15_000 };
     });
@@ -199,19 +199,19 @@ describe('after its coordinator has stopped', () => {
     stage.hooks.intercept = undefined;
     expect(await stage.read('a', 'b')).toEqual(['-1', '1']);
     await stage.wait(10_000);
-    expect(stage.ledgers()).toBe(0);
+    expect(stage.lockTables()).toBe(0);
   });
 
   it('the owners end it by themselves, even after a restart of all', async () => {
-    const stage = await wideCluster();
+    const stage = await transactionCluster();
     delay(stage, 'resolve');
     await stage.call(transact(TRANSFER));
     await stage.wait(200);
-    expect(stage.ledgers()).toBe(6);
+    expect(stage.lockTables()).toBe(6);
     for (const name of ['n1', 'n2', 'n3']) stage.cluster.kill(name);
     await Promise.all(['n1', 'n2', 'n3'].map((name) => stage.cluster.start(name)));
     await stage.wait(20_000);
-    expect(stage.ledgers()).toBe(0);
+    expect(stage.lockTables()).toBe(0);
     expect(await stage.read('a', 'b')).toEqual(['-1', '1']);
   });
 });
@@ -231,7 +231,7 @@ it('a move carries an intent and its outcome to the new owners', async () => {
 
 describe('a late or repeated step', () => {
   it('cannot commit an attempt that a reader has aborted', async () => {
-    const stage = await wideCluster();
+    const stage = await transactionCluster();
     const resume = delay(stage, 'decide');
     const slow = stage.send(transact(TRANSFER));
     await stage.wait(50);
@@ -243,7 +243,7 @@ describe('a late or repeated step', () => {
   });
 
   it('stores an intent that no outcome names', async () => {
-    const stage = await wideCluster();
+    const stage = await transactionCluster();
     const intends: (() => Promise<StepResult>)[] = [];
     stage.hooks.intercept = (step, _, run) => {
       if (step.kind === 'intend') intends.push(run);
@@ -257,7 +257,7 @@ describe('a late or repeated step', () => {
   });
 
   it('makes no second outcome for a `decide` with an id and no writes', async () => {
-    const stage = await wideCluster();
+    const stage = await transactionCluster();
     for (const other of ['x', 'y']) await stage.call(transact([add('b', 0), add(other, 0)]));
     const decides: (() => Promise<StepResult>)[] = [];
     stage.hooks.intercept = (step, _, run) => {
@@ -275,7 +275,7 @@ describe('a late or repeated step', () => {
   });
 
   it('reports a commit whose reply was lost', async () => {
-    const stage = await wideCluster();
+    const stage = await transactionCluster();
     stage.hooks.intercept = (step, _, run) =>
       step.kind === 'decide'
         ? run().then(() => Promise.reject(new KvError('KV_UNAVAILABLE', 'lost')))
@@ -284,7 +284,7 @@ describe('a late or repeated step', () => {
   });
 
   it('applies once when two attempts of one call cross', async () => {
-    const stage = await wideCluster();
+    const stage = await transactionCluster();
     for (const other of ['x', 'y']) await stage.call(transact([add('b', 0), add(other, 0)]));
     const request = transact(TRANSFER, [], { version: versionAt(stage), isRetry: true });
     const startMs = stage.cluster.scheduler.nowMs();
@@ -303,7 +303,7 @@ describe('expiry', () => {
   const GUARDED = transact([put('a', 'written')], [present('lock')]);
 
   it('stops a write whose lock expires before the commit', async () => {
-    const stage = await wideCluster();
+    const stage = await transactionCluster();
     await stage.call(transact([put('lock', 'mine', 1_000)]));
     await stage.wait(900);
     const resume = delay(stage, 'decide');
@@ -314,7 +314,7 @@ describe('expiry', () => {
   });
 
   it("ends a transaction whose decider's clock is ahead of a lock's expiry", async () => {
-    const stage = await wideCluster();
+    const stage = await transactionCluster();
     await stage.call(transact([put('lock', 'mine', 5_000)]));
     // The decider has seen the expiry pass, and the clocks of the lock's owners have not.
     stage.hooks.intercept = (step) => {
@@ -327,7 +327,7 @@ describe('expiry', () => {
 
   it('hides a value that has expired before its commit, also from its own batch', async () => {
     // Until the upgrade is finished, a TTL counts from the start of the attempt.
-    const stage = await wideCluster((cluster) => {
+    const stage = await transactionCluster((cluster) => {
       withLittleUpkeep(cluster);
       cluster.settings = { ...cluster.settings, finishedFormat: 12 };
     });
@@ -344,7 +344,7 @@ describe('expiry', () => {
   });
 
   it('is not delayed by a reservation', async () => {
-    const stage = await wideCluster();
+    const stage = await transactionCluster();
     await stage.call(transact([put('lock', 'mine', 1_000)]));
     await stage.wait(900);
     const age = versionAt(stage);
@@ -355,13 +355,13 @@ describe('expiry', () => {
     const renew = transact([put('lock', 'again')], [present('lock')], { turn: age });
     expect(await stage.call(renew)).toMatchObject({ code: 'KV_CONDITION_FAILED' });
     await stage.wait(100);
-    expect(stage.ledgers()).toBe(0);
+    expect(stage.lockTables()).toBe(0);
   });
 });
 
 describe('a waiting command', () => {
   it('is not starved by intents that alternate on its two keys', async () => {
-    const stage = await wideCluster();
+    const stage = await transactionCluster();
     const { cluster, send } = stage;
     const sleep = (ms: number) =>
       new Promise<void>((done) => void cluster.scheduler.after(ms, done));
@@ -386,7 +386,7 @@ describe('a waiting command', () => {
   });
 
   it('says that it timed out behind a transaction', async () => {
-    const stage = await wideCluster();
+    const stage = await transactionCluster();
     await stage.call(snapshot(['a'], { turn: { age: versionAt(stage), holdMs: 1_000 } }));
     const owner = stage.cluster.replicas('n1', 'a')[0];
     expect(await stage.call(transact(TRANSFER), owner, 600)).toMatchObject({
@@ -419,7 +419,7 @@ describe('the copies of a call that waits', () => {
   }
 
   it('share one attempt', async () => {
-    const stage = await wideCluster();
+    const stage = await transactionCluster();
     await stage.wait(10);
     const version = versionAt(stage, 2);
     const copy = transact(TRANSFER, [], { version, isRetry: true });
@@ -428,14 +428,14 @@ describe('the copies of a call that waits', () => {
   });
 
   it('share one reservation', async () => {
-    const stage = await wideCluster();
+    const stage = await transactionCluster();
     const request = snapshot(['b'], { turn: { age: versionAt(stage, 2), holdMs: 100 } });
     expect(await attemptsOf(stage, request, request)).toBe(1);
   });
 });
 
 it('a function that only reads locks nothing while its keys are quiet', async () => {
-  const stage = await wideCluster();
+  const stage = await transactionCluster();
   await stage.call(transact([put('a', '1'), put('b', '2')]));
   await stage.wait(100);
   const steps: Step['kind'][] = [];
@@ -450,15 +450,15 @@ it('a function that only reads locks nothing while its keys are quiet', async ()
 });
 
 it('a transaction says that it was contended, whichever node coordinates it', async () => {
-  const stage = await wideCluster();
+  const stage = await transactionCluster();
   await stage.call(snapshot(['b'], { turn: { age: versionAt(stage), holdMs: 1_000 } }));
   await stage.wait(5);
   for (const node of ['n1', 'n2', 'n3'])
     expect(await stage.call(transact(TRANSFER), node, 250)).toMatchObject({ code: 'KV_CONTENDED' });
 });
 
-it('a full ledger keeps further intents waiting, but not plain writes', async () => {
-  const stage = await wideCluster();
+it('a full lock table keeps further intents waiting, but not plain writes', async () => {
+  const stage = await transactionCluster();
   const value = 'v'.repeat(700_000);
   const resume = Promise.withResolvers<void>();
   // `busy` then decides, and `{t}` gets the intents.
@@ -477,19 +477,19 @@ it('a full ledger keeps further intents waiting, but not plain writes', async ()
 });
 
 it('a peer commits an intent and an outcome with their next steps', async () => {
-  const stage = await wideCluster();
-  const commits = vi.spyOn(LaneWrite.prototype, 'commit');
+  const stage = await transactionCluster();
+  const commits = vi.spyOn(RegisterWrite.prototype, 'commit');
   onTestFinished(() => commits.mockRestore());
   await stage.call(transact(TRANSFER));
   await stage.wait(200);
   const followed = commits.mock.calls.filter(([, , { isFollowed }]) => isFollowed === true);
   // The peer whose vote came first, in each of the two partitions.
   expect(followed.length).toBeGreaterThanOrEqual(2);
-  expect(stage.ledgers()).toBe(0);
+  expect(stage.lockTables()).toBe(0);
 });
 
 it('the owners leave a slow transaction alone while it may hold its keys', async () => {
-  const stage = await wideCluster();
+  const stage = await transactionCluster();
   const version = versionAt(stage);
   await stage.wait(20_000);
   const resume = delay(stage, 'decide');

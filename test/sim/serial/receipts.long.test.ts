@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { tokenOf } from '../../../src/core/ring/token.js';
 import { ballotAt } from '../../../src/core/serial/paxos-rules.js';
 import { encodeReceipt, STATE_KIND, stateKey } from '../../../src/core/serial/state-format.js';
-import { encodeId, encodeResult } from '../../../src/node/serial/receipts.js';
+import { encodeId, encodeResult } from '../../../src/node/serial/receipts/receipts.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { ADD } from '../../support/serial/scenarios.js';

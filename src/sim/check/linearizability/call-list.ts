@@ -1,4 +1,4 @@
-import type { Call } from './model.js';
+import type { TimedOperation } from './model.js';
 
 /** The call of an operation, or its return. */
 export interface Entry {
@@ -24,7 +24,7 @@ export class CallList {
   readonly #returns: Int32Array;
 
   /** `calls` must be in start order. */
-  constructor(calls: readonly Call<unknown>[]) {
+  constructor(calls: readonly TimedOperation<unknown>[]) {
     this.#entries = calls
       .flatMap(({ startAt, endAt }, call): Entry[] => [
         { call, kind: 'call', at: startAt },

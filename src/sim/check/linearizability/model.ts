@@ -11,7 +11,7 @@ export interface Model<State extends string | number, Operation> {
 }
 
 /** An operation that took effect at one point between its start and its end. */
-export interface Call<Operation> {
+export interface TimedOperation<Operation> {
   readonly operation: Operation;
   readonly startAt: number;
   readonly endAt: number;
@@ -30,7 +30,7 @@ export interface PossibleEffect<Operation> {
 
 export interface ConcurrentHistory<Operation> {
   /** In start order. */
-  readonly calls: readonly Call<Operation>[];
+  readonly calls: readonly TimedOperation<Operation>[];
   readonly effects: readonly PossibleEffect<Operation>[];
   /**
    * Indexes of the effects that can change a call's result when placed directly before it. Defaults

@@ -7,7 +7,7 @@ import {
   type KeyHistory,
 } from '../key-history.js';
 import { writersByVersion, type WritersByVersion } from '../writers-by-version.js';
-import type { Call, ConcurrentHistory, PossibleEffect } from './model.js';
+import type { TimedOperation, ConcurrentHistory, PossibleEffect } from './model.js';
 import { shows, type Content, type RegisterOperation } from './register-model.js';
 
 /** The history of one key as register operations. */
@@ -18,7 +18,7 @@ export interface RegisterHistory extends ConcurrentHistory<RegisterOperation> {
 }
 
 /** A call and the history operation it represents. */
-interface RegisterCall extends Call<RegisterOperation> {
+interface RegisterCall extends TimedOperation<RegisterOperation> {
   readonly source: HistoryOperation;
 }
 

@@ -32,7 +32,7 @@ import {
   MIN_GAIN,
   nextWork,
   type Reclaim,
-  type Snapshot,
+  type CollectorState,
   type Work,
 } from './next-work.js';
 import type { RangeRemovals } from './range-removals.js';
@@ -213,7 +213,7 @@ export class Collector {
     for (const done of this.#reclaims.values()) done.resolve();
   }
 
-  async #measure(): Promise<Snapshot> {
+  async #measure(): Promise<CollectorState> {
     const { env, account, table, log, limits, removals, gapBefore } = this.#parts;
     await account.measure();
     const pinned = await this.pressure.measured(env.clock.monotonicMs());
@@ -239,7 +239,7 @@ export class Collector {
     };
   }
 
-  async #do(work: Work, snapshot: Snapshot): Promise<void> {
+  async #do(work: Work, snapshot: CollectorState): Promise<void> {
     const { account, removals } = this.#parts;
     const collects = work.kind === 'collect' || work.kind === 'clean';
     this.#turn = work.kind;
@@ -307,7 +307,7 @@ export class Collector {
   }
 
   /** Collects a segment, however live it is, if that changes the form of a value. */
-  async #convert(reclaim: Reclaim, snapshot: Snapshot): Promise<void> {
+  async #convert(reclaim: Reclaim, snapshot: CollectorState): Promise<void> {
     const { table, holds, compression } = this.#parts;
     const victim = table.get(reclaim.below);
     if (victim !== undefined && !this.pressure.isStuck(victim)) {

@@ -1,6 +1,6 @@
 import type { Storage } from '../../../env/storage.js';
 import { planCompaction, type CompactionPart } from '../../upkeep/compaction.js';
-import { hasSmallIndex, type Snapshot } from './next-work.js';
+import { hasSmallIndex, type CollectorState } from './next-work.js';
 import type { SpaceAccount } from './space-account.js';
 
 export interface IndexCompactionParts {
@@ -24,7 +24,7 @@ export class IndexCompaction {
     this.#parts = parts;
   }
 
-  get state(): Snapshot['index'] {
+  get state(): CollectorState['index'] {
     const { indexedBytes, isCompacted } = this.#since;
     const newBytes = this.#parts.indexedBytes() - indexedBytes;
     return { newBytes, isCompacted, isRunning: this.#run !== undefined };

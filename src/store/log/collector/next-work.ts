@@ -12,7 +12,7 @@ export interface Reclaim {
 }
 
 /** All that the collector's choice depends on. Its tests change nothing. */
-export interface Snapshot {
+export interface CollectorState {
   readonly space: Space;
   /** In log order. The last one is active. */
   readonly segments: readonly Segment[];
@@ -55,7 +55,7 @@ const FREE_SHARE = { worthwhile: 1 / 32, urgent: 1 / 4 };
 const SMALL_INDEX_RESERVES = 4;
 
 /** Chooses the first work that applies. Without work to do, it looks at no segment but the oldest. */
-export function nextWork(snapshot: Snapshot): Work {
+export function nextWork(snapshot: CollectorState): Work {
   return (
     (mustCompact(snapshot) ? { kind: 'compact-index' } : undefined) ??
     finishedReclaim(snapshot) ??
@@ -69,7 +69,7 @@ export function nextWork(snapshot: Snapshot): Work {
 }
 
 /** New entries could fill the disk. A large index takes every second turn, so that it starves nothing. */
-function mustCompact(snapshot: Snapshot): boolean {
+function mustCompact(snapshot: CollectorState): boolean {
   const { space, index, previous } = snapshot;
   if (index.isRunning && hasSmallIndex(space) && hasNewEntries(snapshot, 0)) return true;
   if (!isBelow(space, 'write')) return false;
@@ -80,20 +80,20 @@ function mustCompact(snapshot: Snapshot): boolean {
   return !yields && hasNewEntries(snapshot, FREE_SHARE.urgent);
 }
 
-function finishedReclaim(snapshot: Snapshot): Work | undefined {
+function finishedReclaim(snapshot: CollectorState): Work | undefined {
   const reclaim = snapshot.reclaims.find((one) => !one.converts && !leastLive(snapshot, one.below));
   return reclaim && { kind: 'end-reclaim', reclaim };
 }
 
 /** A removal can be dropped only when no older segment is left, or when its namespace is gone. */
-function pressingVictim(snapshot: Snapshot): Segment | undefined {
+function pressingVictim(snapshot: CollectorState): Segment | undefined {
   const { removals, isCrowded } = snapshot;
   const hasTooMany = removals.bytes > removals.maxBytes * (isCrowded ? CROWDED_REMOVALS : 1);
   const forRemovals = hasTooMany ? (cleanupVictim(snapshot) ?? oldest(snapshot)) : undefined;
   return forRemovals ?? leastLive(snapshot, Infinity);
 }
 
-function requestedVictim(snapshot: Snapshot): Segment | undefined {
+function requestedVictim(snapshot: CollectorState): Segment | undefined {
   const { reclaims, segments, gapBefore } = snapshot;
   const reclaim = reclaims.find(({ converts }) => !converts);
   if (reclaim !== undefined) return leastLive(snapshot, reclaim.below);
@@ -101,25 +101,25 @@ function requestedVictim(snapshot: Snapshot): Segment | undefined {
   return segments.find((one) => one.number < gapBefore && isEligible(snapshot, one));
 }
 
-function conversion({ reclaims }: Snapshot): Work | undefined {
+function conversion({ reclaims }: CollectorState): Work | undefined {
   const reclaim = reclaims.find(({ converts }) => converts);
   return reclaim && { kind: 'convert', reclaim };
 }
 
-function cleanupWork(snapshot: Snapshot): Work | undefined {
+function cleanupWork(snapshot: CollectorState): Work | undefined {
   const victim = cleanupVictim(snapshot);
   if (victim !== undefined) return { kind: 'clean', victim };
   return snapshot.cleanup && { kind: 'end-cleanup', group: snapshot.cleanup.group };
 }
 
 /** The oldest segment goes first, because the removals in later ones are then no longer needed. */
-function cleanupVictim(snapshot: Snapshot): Segment | undefined {
+function cleanupVictim(snapshot: CollectorState): Segment | undefined {
   const { cleanup, segments } = snapshot;
   return cleanup && segments.find((one) => cleanup.wants(one) && isEligible(snapshot, one));
 }
 
 /** A removal frees a little of every segment. Its discards empty one at a time, the deadest first. */
-function discard({ space, segments, pinned, holdsDoomed }: Snapshot): Work | undefined {
+function discard({ space, segments, pinned, holdsDoomed }: CollectorState): Work | undefined {
   if (!isCollectorsTurn(space) || isBelow(space, 'upkeep')) return undefined;
   const doomed = segments.slice(0, -1).filter(holdsDoomed);
   doomed.sort((a, b) => a.liveBytes / a.bytes - b.liveBytes / b.bytes);
@@ -128,24 +128,27 @@ function discard({ space, segments, pinned, holdsDoomed }: Snapshot): Work | und
 }
 
 /** The entries that waiting upkeep has written can be dropped only when no older segment is left. */
-function victimForUpkeep(snapshot: Snapshot): Segment | undefined {
+function victimForUpkeep(snapshot: CollectorState): Segment | undefined {
   const { space, removals } = snapshot;
   const isUrgent = isBelow(space, 'write') && removals.bytes > FREE_SHARE.urgent * space.freeBytes;
   return isUrgent && isCollectorsTurn(space) ? oldest(snapshot) : undefined;
 }
 
 /** A victim first loses the records that a removal has yet to reach, so that none is copied. */
-function workOn({ space, holdsDoomed }: Snapshot, victim: Segment | undefined): Work | undefined {
+function workOn(
+  { space, holdsDoomed }: CollectorState,
+  victim: Segment | undefined,
+): Work | undefined {
   if (victim === undefined) return undefined;
   return { kind: holdsDoomed(victim) && !isBelow(space, 'upkeep') ? 'discard' : 'collect', victim };
 }
 
-function isWorthCompacting(snapshot: Snapshot): boolean {
+function isWorthCompacting(snapshot: CollectorState): boolean {
   const share = snapshot.index.isCompacted ? FREE_SHARE.worthwhile : 0;
   return isBelow(snapshot.space, 'resume') && hasNewEntries(snapshot, share);
 }
 
-function hasNewEntries({ space, index }: Snapshot, share: number): boolean {
+function hasNewEntries({ space, index }: CollectorState, share: number): boolean {
   const canRun = space.topBytes + space.lowerBytes > 0 && space.freeBytes > space.largestTableBytes;
   return canRun && !isBelow(space, 'compact') && index.newBytes >= share * space.freeBytes;
 }
@@ -154,12 +157,12 @@ export function hasSmallIndex({ topBytes, lowerBytes, reserveBytes }: Space): bo
   return topBytes + lowerBytes <= SMALL_INDEX_RESERVES * reserveBytes;
 }
 
-function oldest(snapshot: Snapshot): Segment | undefined {
+function oldest(snapshot: CollectorState): Segment | undefined {
   return isEligible(snapshot, snapshot.segments[0]!) ? snapshot.segments[0] : undefined;
 }
 
 /** Returns the segment below a number that is damaged, or whose rewrite frees the most and is worth the work. */
-function leastLive(snapshot: Snapshot, below: number): Segment | undefined {
+function leastLive(snapshot: CollectorState, below: number): Segment | undefined {
   const { segments, isCrowded, overhead } = snapshot;
   let min: Segment | undefined;
   let minShare = 1;
@@ -176,13 +179,13 @@ function leastLive(snapshot: Snapshot, below: number): Segment | undefined {
   return min;
 }
 
-function isEligible(snapshot: Snapshot, segment: Segment): boolean {
+function isEligible(snapshot: CollectorState, segment: Segment): boolean {
   const isSealed = segment !== snapshot.segments.at(-1);
   return isSealed && fits(snapshot, segment) && !snapshot.isStuck(segment);
 }
 
 /** Whether a copy of what the segment keeps fits on the disk. */
-export function fits({ space, segments, pinned }: Snapshot, segment: Segment): boolean {
+export function fits({ space, segments, pinned }: CollectorState, segment: Segment): boolean {
   const keptBytes = keptBytesOf(segments, segment);
   if (segment.number < pinned.below && keptBytes > pinned.roomBytes) return false;
   return canCopy(space, segment, keptBytes);

@@ -3,7 +3,7 @@ import { namespaceOfKey, REMOVED_BYTES, removedBytesKey, sealU48 } from '../../s
 import type { CarriedKeys } from '../carried-keys.js';
 import type { FrameOperation } from '../frame.js';
 import type { Segment, SegmentTable } from '../segment-table.js';
-import type { Snapshot } from './next-work.js';
+import type { CollectorState } from './next-work.js';
 
 /** A segment is rewritten for a removal if that has freed this share of it. */
 const MIN_SHARE = 0.1;
@@ -153,7 +153,7 @@ export class RemovedGarbage {
   }
 
   /** Returns the group to collect next. Small groups go first. */
-  nextCleanup(): Snapshot['cleanup'] {
+  nextCleanup(): CollectorState['cleanup'] {
     const [first] = this.#collecting().sort((a, b) => a[1].bytes - b[1].bytes);
     if (first === undefined) return undefined;
     const [group, { bySegment }] = first;

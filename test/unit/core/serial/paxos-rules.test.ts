@@ -17,11 +17,11 @@ import type {
 } from '../../../../src/core/serial/serial-messages.js';
 import type { TransactionWrite } from '../../../../src/core/transaction.js';
 import type { Version } from '../../../../src/core/version/version.js';
-import type { Write } from '../../../../src/node/serial/commands.js';
+import type { Write } from '../../../../src/node/serial/paxos/commands.js';
 import { DEFAULT_SETTINGS } from '../../../../src/core/settings.js';
-import { Draft } from '../../../../src/node/serial/draft.js';
-import { Lanes } from '../../../../src/node/serial/lanes.js';
-import { encodeId, hashOf } from '../../../../src/node/serial/receipts.js';
+import { Draft } from '../../../../src/node/serial/paxos/draft.js';
+import { Registers } from '../../../../src/node/serial/paxos/registers.js';
+import { encodeId, hashOf } from '../../../../src/node/serial/receipts/receipts.js';
 import { SERIAL_LIMITS } from '../../../../src/node/serial/serial-limits.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
 import { Prng } from '../../../../src/stdx/prng.js';
@@ -117,15 +117,15 @@ describe('the rules of Paxos', () => {
     );
   });
 
-  it('keep a promise after its lane is evicted', () => {
-    const lanes = new Lanes();
+  it('keep a promise after its register is evicted', () => {
+    const registers = new Registers();
     const partition = utf8Encode('k');
-    const first = lanes.of({ namespace: 0, token: 0, partition });
+    const first = registers.of({ namespace: 0, token: 0, partition });
     first.promised = ballotAt(9);
-    for (let namespace = 1; namespace <= SERIAL_LIMITS.lanes; namespace++)
-      lanes.of({ namespace, token: 0, partition });
-    expect(lanes.of(first.address)).not.toBe(first);
-    expect(lanes.of(first.address).promised).toEqual(ballotAt(9));
+    for (let namespace = 1; namespace <= SERIAL_LIMITS.registers; namespace++)
+      registers.of({ namespace, token: 0, partition });
+    expect(registers.of(first.address)).not.toBe(first);
+    expect(registers.of(first.address).promised).toEqual(ballotAt(9));
   });
 });
 
@@ -170,9 +170,9 @@ describe('a draft', () => {
       kind: 'write',
       id: encodeId(id),
       hash: hashOf(transaction),
-      call: { ...ballotAt(SERIAL_LIMITS.userIdMs), logical: calls++ },
+      firstVersion: { ...ballotAt(SERIAL_LIMITS.userIdMs), logical: calls++ },
       isRetry: false,
-      isBody: false,
+      isFunction: false,
       turn: undefined,
       ...transaction,
     };

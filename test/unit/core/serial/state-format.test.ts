@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { KvError } from '../../../../src/core/errors.js';
-import { decodeLedger, encodeLedger } from '../../../../src/core/serial/ledger.js';
+import { decodeLockTable, encodeLockTable } from '../../../../src/core/serial/lock-table.js';
 import type {
   Proposal,
   Receipt,
@@ -17,7 +17,7 @@ import {
   STATE_KIND,
   stateKey,
 } from '../../../../src/core/serial/state-format.js';
-import { encodeId, encodeResult, hashOf } from '../../../../src/node/serial/receipts.js';
+import { encodeId, encodeResult, hashOf } from '../../../../src/node/serial/receipts/receipts.js';
 import { BadFrame } from '../../../../src/rpc/wire/bad-frame.js';
 import {
   decodeReplyBody,
@@ -66,8 +66,14 @@ const entries = {
   intents: [{ ...holder, version, id: receipt.id, reads: [key], writes, report }],
   outcomes: [outcome, { ...outcome, delayMs: 0 }],
 };
-const ledger = encodeLedger(entries);
-const call = { id: receipt.id, hash: receipt.hash, call: version, isRetry: true, isBody: true };
+const lockTable = encodeLockTable(entries);
+const call = {
+  id: receipt.id,
+  hash: receipt.hash,
+  firstVersion: version,
+  isRetry: true,
+  isFunction: true,
+};
 const part = {
   ...transaction,
   ranks: [0, 3],
@@ -101,7 +107,7 @@ const STEPS = [
   { kind: 'abort', attempt: version },
   { kind: 'resolve', attempt: version, version, outcome, above: ballot },
   { kind: 'forget', attempt: version },
-  { kind: 'ledger' },
+  { kind: 'lockTable' },
   { kind: 'claim', id: receipt.id, anchor: key },
 ] as const;
 const STEP_RESULTS = [
@@ -109,7 +115,7 @@ const STEP_RESULTS = [
   { kind: 'ended', receipt, outcome, snapshot, acks: ['n1'] },
   { kind: 'repeated', receipt, acks: ['n1'] },
   { kind: 'aborted', passedMs: 3 },
-  { kind: 'ledger', ledger },
+  { kind: 'lockTable', lockTable },
   { kind: 'claimed', anchor: key },
   { kind: 'done' },
 ] as const;
@@ -139,7 +145,13 @@ const REQUESTS: readonly SerialRequestBody[] = [
   },
   { kind: 'commits', commits: [{ partition: key, ballot, version }] },
   { kind: 'fetch', version },
-  { kind: 'accept', ballot, proposal: { ...proposal, ledger }, use: 'finish', isUnanimous: true },
+  {
+    kind: 'accept',
+    ballot,
+    proposal: { ...proposal, lockTable },
+    use: 'finish',
+    isUnanimous: true,
+  },
   ...STEPS.map((step) => ({ kind: 'step', step }) as const),
   { kind: 'list-open', runs: [run], fenceMs: 4, after: key },
   { kind: 'list-heads', run, after: undefined },
@@ -173,7 +185,7 @@ const RESPONSES: readonly SerialReplyBody[] = [
   {
     kind: 'state',
     head: { ballot, version },
-    ledger,
+    lockTable,
     open: undefined,
     watermarkMs: 1,
     copies: [],
@@ -209,8 +221,8 @@ describe('serial messages', () => {
       expect(() => decodeReplyBody(bytes.subarray(0, end))).toThrow(BadFrame);
   });
 
-  it('carry a ledger that decodes to what was encoded', () => {
-    expect(decodeLedger(ledger?.slice())).toEqual(entries);
+  it('carry a lock table that decodes to what was encoded', () => {
+    expect(decodeLockTable(lockTable?.slice())).toEqual(entries);
   });
 
   it('append a range and its page', () => {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { linearize } from '../../../../../src/sim/check/linearizability/linearize.js';
 import type {
-  Call,
+  TimedOperation,
   ConcurrentHistory,
   Model,
   PossibleEffect,
@@ -25,14 +25,16 @@ const register: Model<number, Operation> = {
 
 type Span = readonly [startAt: number, endAt: number];
 
-const at = (operation: Operation, [startAt, endAt]: Span): Call<Operation> => ({
+const at = (operation: Operation, [startAt, endAt]: Span): TimedOperation<Operation> => ({
   operation,
   startAt,
   endAt,
 });
-const read = (value: number, ...span: Span): Call<Operation> => at({ kind: 'read', value }, span);
-const write = (value: number, ...span: Span): Call<Operation> => at({ kind: 'write', value }, span);
-const swap = (from: number, to: number, span: Span): Call<Operation> =>
+const read = (value: number, ...span: Span): TimedOperation<Operation> =>
+  at({ kind: 'read', value }, span);
+const write = (value: number, ...span: Span): TimedOperation<Operation> =>
+  at({ kind: 'write', value }, span);
+const swap = (from: number, to: number, span: Span): TimedOperation<Operation> =>
   at({ kind: 'swap', from, to }, span);
 
 const effect = (
@@ -43,7 +45,7 @@ const effect = (
 
 /** Sorts the calls and returns the verdict. */
 function verdict(
-  calls: readonly Call<Operation>[],
+  calls: readonly TimedOperation<Operation>[],
   effects: readonly PossibleEffect<Operation>[] = [],
 ): string {
   const sorted = [...calls].sort((a, b) => a.startAt - b.startAt);
@@ -51,7 +53,7 @@ function verdict(
 }
 
 describe('a history is linearizable when', () => {
-  it.each<[string, readonly Call<Operation>[]]>([
+  it.each<[string, readonly TimedOperation<Operation>[]]>([
     ['it is empty', []],
     ['a read finds the initial value', [read(0, 1, 2)]],
     ['a read finds the write before it', [write(1, 0, 1), read(1, 2, 3)]],
@@ -87,7 +89,7 @@ describe('a history is linearizable when', () => {
 });
 
 describe('a history is not linearizable when', () => {
-  it.each<[string, readonly Call<Operation>[]]>([
+  it.each<[string, readonly TimedOperation<Operation>[]]>([
     ['a read finds a value that was never written', [read(7, 0, 1)]],
     ['a read misses the write before it', [write(1, 0, 1), read(0, 2, 3)]],
     ['a read finds a write that starts after it', [read(1, 0, 1), write(1, 2, 3)]],
@@ -207,7 +209,7 @@ describe('linearize', () => {
   });
 
   it('needs few steps per operation in a long history', () => {
-    const calls = Array.from({ length: 3_000 }, (_, i): readonly Call<Operation>[] => [
+    const calls = Array.from({ length: 3_000 }, (_, i): readonly TimedOperation<Operation>[] => [
       write(i + 1, 10 * i, 10 * i + 4),
       ...Array.from({ length: 6 }, (__, reader) => read(i + (reader % 2), 10 * i + 1, 10 * i + 3)),
     ]).flat();

@@ -1,6 +1,10 @@
 import { expect, it } from 'vitest';
 import { Prng } from '../../../../../src/stdx/prng.js';
-import { fits, nextWork, type Snapshot } from '../../../../../src/store/log/collector/next-work.js';
+import {
+  fits,
+  nextWork,
+  type CollectorState,
+} from '../../../../../src/store/log/collector/next-work.js';
 import {
   admitsUpkeep,
   isBelow,
@@ -55,7 +59,7 @@ function segmentsOf(mib: number, shares = [0.97, 0.5, 0.9, 0.1]): readonly Segme
   }));
 }
 
-const QUIET: Snapshot = {
+const QUIET: CollectorState = {
   space: storeOf(TINY),
   segments: segmentsOf(4),
   isPressed: false,
@@ -78,7 +82,7 @@ const REMOVING = { holdsDoomed: () => true };
 const NEW_ENTRIES = { index: { ...QUIET.index, newBytes: 6 * MIB } };
 const LARGE_INDEX = { ...NEW_ENTRIES, space: storeOf({ ...TINY, lower: 400 }) };
 
-const SITUATIONS: Record<string, Partial<Snapshot>> = {
+const SITUATIONS: Record<string, Partial<CollectorState>> = {
   'nothing to do': {},
   'much garbage': { isPressed: true },
   'its best segment is stuck': { isPressed: true, isStuck: ({ number }) => number === 2 },

@@ -1,0 +1,124 @@
+import type { KvError } from '../../../core/errors.js';
+import type { Intent } from '../../../core/serial/lock-table.js';
+import type { PartitionRange, BallotUse } from '../../../core/serial/serial-messages.js';
+import type { CallIdentity, Part, Step, StepResult } from '../../../core/serial/steps.js';
+import type { PartitionSnapshot } from '../../../core/snapshot.js';
+import type { Transaction } from '../../../core/transaction.js';
+import type { StoredRecord } from '../../../core/version/record.js';
+import type { Version } from '../../../core/version/version.js';
+import { claimIdOf, encodeId } from '../receipts/receipts.js';
+import type { ScannedRange } from './range-read.js';
+
+/** A transaction and the identity that makes its retries safe. */
+export interface Write extends Transaction, CallIdentity {
+  readonly kind: 'write';
+  /** The age of the reservations that it ends. */
+  readonly turn: Version | undefined;
+  /** The user's id has a claim, so it holds in the whole namespace. */
+  readonly isClaimed?: boolean;
+  /** The write as its caller gave it, if this one is in the order of its keys. */
+  readonly given?: Write;
+}
+
+/** The work that can be queued for a partition. */
+export type Command =
+  | Write
+  | { readonly kind: 'read'; readonly key: Uint8Array }
+  | { readonly kind: 'snapshot'; readonly keys: readonly Uint8Array[]; readonly keysOnly: boolean }
+  | { readonly kind: 'scan'; readonly range: PartitionRange }
+  | { readonly kind: 'step'; readonly step: Step }
+  /** Decides a proposal, so that every earlier one is committed on a quorum or can never apply. */
+  | { readonly kind: 'settle'; readonly fallback?: Fallback | undefined };
+
+/**
+ * A ballot for a partition without an intact quorum. Both ask every surviving voter. `unanimous`
+ * admits replicas with lost or corrupt state. `carry` decides nothing: it only gives the highest
+ * vote to the next owners.
+ */
+export type Fallback = 'unanimous' | 'carry';
+
+export type Effect =
+  | { readonly kind: 'read'; readonly record: StoredRecord | undefined; readonly found: boolean }
+  | {
+      readonly kind: 'written';
+      readonly version: Version;
+      readonly sums: readonly bigint[];
+      readonly untilMs: number;
+      readonly isRepeat: boolean;
+    }
+  | { readonly kind: 'snapshot'; readonly snapshot: PartitionSnapshot }
+  | { readonly kind: 'scanned'; readonly scanned: ScannedRange | undefined }
+  | { readonly kind: 'stepped'; readonly result: StepResult }
+  | { readonly kind: 'settled' }
+  /** The command has changed nothing, and runs again when the intent is gone. */
+  | { readonly kind: 'blocked'; readonly by: Intent }
+  | { readonly kind: 'refused'; readonly error: KvError };
+
+const NONE = [] as const;
+
+export function stepOf(command: Command): Step | undefined {
+  return command.kind === 'step' ? command.step : undefined;
+}
+
+export function partOf(command: Command): Part | undefined {
+  return command.kind === 'step' && 'part' in command.step ? command.step.part : undefined;
+}
+
+/** Returns the conditions and writes of a command, if it can have any. */
+export function transactionIn(command: Command): Write | Part | undefined {
+  return command.kind === 'write' ? command : partOf(command);
+}
+
+/** Returns the keys whose records a command needs. A plain put or delete needs none. */
+export function keysReadBy(command: Command): readonly Uint8Array[] {
+  if (command.kind === 'snapshot') return command.keys;
+  if (command.kind === 'read') return [command.key];
+  const transaction = transactionIn(command);
+  return transaction === undefined ? NONE : keysReadIn(transaction);
+}
+
+export function keysReadIn(transaction: Write | Part): readonly Uint8Array[] {
+  const keys = transaction.conditions.map(({ key }) => key);
+  for (const { kind, key } of transaction.writes) if (kind === 'add') keys.push(key);
+  return 'reads' in transaction ? keys.concat(transaction.reads) : keys;
+}
+
+/** Returns the keys that a command reads or writes. */
+export function keysUsedBy(command: Command): readonly Uint8Array[] {
+  return keysReadBy(command).concat(transactionIn(command)?.writes.map(({ key }) => key) ?? NONE);
+}
+
+/** Returns the ids whose receipts a step needs. Any id also makes a full disk refuse its prepare. */
+export function idsOf(step: Step): readonly Uint8Array[] {
+  if (step.kind === 'abort') return [encodeId(step.attempt)];
+  if (step.kind === 'claim') return [claimIdOf(step.id), step.id];
+  if (!('part' in step)) return NONE;
+  const id = step.part.call?.id ?? step.part.claimedId;
+  return id === undefined ? [encodeId(step.attempt)] : [encodeId(step.attempt), id];
+}
+
+/** Returns the time from which the receipts that a command needs are counted. */
+export function firstMsOf(command: Command): number {
+  if (command.kind === 'write') return command.firstVersion.ms;
+  const step = stepOf(command);
+  if (step === undefined || !('part' in step || step.kind === 'abort')) return Infinity;
+  return Math.min(step.attempt.ms, partOf(command)?.call?.firstVersion.ms ?? Infinity);
+}
+
+/** Returns what a command may need disk space for. */
+export function useOf(command: Command): BallotUse | undefined {
+  const transaction = transactionIn(command);
+  if (transaction !== undefined)
+    return transaction.writes.some(({ kind }) => kind !== 'delete') ? 'write' : 'delete';
+  if (command.kind !== 'step' || command.step.kind === 'lockTable') return undefined;
+  // The write that follows a claim may be a delete, which a full disk must admit.
+  return command.step.kind === 'claim' ? 'delete' : 'finish';
+}
+
+/**
+ * Whether a transaction only adds to one counter, and so keeps that counter's origin. With a second
+ * write it cannot, because its caller gets one version for both.
+ */
+export function isAddition({ writes }: Transaction): boolean {
+  return writes.length === 1 && writes[0]!.kind === 'add';
+}

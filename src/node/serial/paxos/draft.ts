@@ -1,0 +1,540 @@
+import { KvError } from '../../../core/errors.js';
+import { isAvailable } from '../../../core/features.js';
+import { LIMITS } from '../../../core/limits.js';
+import { isPurgeable, type CutOffs } from '../../../core/repair/cut-offs.js';
+import {
+  ballotAt,
+  EXPIRY_WRITER,
+  higherOf,
+  isAbove,
+  isAheadOfVotes,
+  isDecidedExpiry,
+  type QuorumState,
+} from '../../../core/serial/paxos-rules.js';
+import type { FinalWrite } from '../../../core/serial/lock-table.js';
+import type {
+  KeyValue,
+  PartitionRange,
+  PartitionState,
+  Receipt,
+} from '../../../core/serial/serial-messages.js';
+import type { PartitionAddress } from '../../../core/serial/state-format.js';
+import type { CallIdentity } from '../../../core/serial/steps.js';
+import type { ClusterSettings } from '../../../core/settings.js';
+import type { KeyState, PartitionSnapshot } from '../../../core/snapshot.js';
+import {
+  conditionsRefusal,
+  sumOf,
+  type Condition,
+  type Transaction,
+  type TransactionWrite,
+} from '../../../core/transaction.js';
+import { encodeDataKey } from '../../../core/version/data-key.js';
+import { effectiveView, type ExpiryTimes } from '../../../core/version/expiry.js';
+import { highestOf, unconfirmedClock } from '../../../core/version/hlc.js';
+import { originOf, withOrigin } from '../../../core/version/origin.js';
+import { decodeRecord, makeRecord } from '../../../core/version/record-codec.js';
+import type { RecordContent, StoredRecord } from '../../../core/version/record.js';
+import { expiryOf } from '../../../core/version/time-to-live.js';
+import type { Version } from '../../../core/version/version.js';
+import { byteText } from '../../../stdx/byte-text.js';
+import { utf8Encode } from '../../../stdx/bytes.js';
+import { formatDuration } from '../../../stdx/duration.js';
+import { transientBytes } from '../../../stdx/transient-bytes.js';
+import {
+  isAddition,
+  keysReadBy,
+  keysReadIn,
+  type Command,
+  type Effect,
+  type Write,
+} from './commands.js';
+import { LockTableDraft } from '../transactions/lock-table-draft.js';
+import {
+  encodeResult,
+  fenceOf,
+  fenceReceipt,
+  isUserId,
+  refusalCodeOf,
+  withCall,
+} from '../receipts/receipts.js';
+import { repeatOf, sumsAsGiven } from '../receipts/repeats.js';
+import { SERIAL_LIMITS } from '../serial-limits.js';
+import { mergeRange, type ScannedRange } from './range-read.js';
+
+/** The replies of a quorum whose newest proposal is decided. */
+export interface DraftBasis {
+  readonly address: PartitionAddress;
+  readonly settings: ClusterSettings;
+  readonly defaultTtlMs: number | undefined;
+  /** What some replica may have purged. */
+  readonly purged: CutOffs;
+  readonly keys: readonly Uint8Array[];
+  readonly range?: PartitionRange | undefined;
+  readonly states: readonly (PartitionState | undefined)[];
+  readonly quorumState: QuorumState;
+  /** The highest hybrid clock among the replies and the coordinator. It may be seconds ahead. */
+  readonly nowMs: number;
+  readonly expiry: ExpiryTimes;
+}
+
+const NO_VALUE = new Uint8Array(0);
+
+/** How a call has ended. `result` is encoded. */
+interface CallEnd {
+  readonly version: Version;
+  readonly result: Uint8Array;
+  readonly hasWrites: boolean;
+}
+
+/** Runs commands in order against a partition's decided state, and collects what they write. */
+export class Draft {
+  /** The receipts to propose. */
+  readonly receipts: Receipt[] = [];
+  readonly #basis: DraftBasis;
+  readonly #records = new Map<string, StoredRecord>();
+  readonly #written = new Map<string, KeyValue>();
+  readonly #receipts = new Map<string, Receipt>();
+  /** The keys whose values have expired, and still need a decided tombstone. */
+  readonly #expired: { readonly key: Uint8Array; readonly expiresAtMs: number }[] = [];
+  readonly #scanned: ScannedRange | undefined;
+  /** Set while the clock is unconfirmed: the keys whose values have expired by it. */
+  readonly #doubtful: Set<string> | undefined;
+  /** Undefined while the partition has no lock table, and no step has run. */
+  #lockTable: LockTableDraft | undefined;
+  readonly #atLeastMs: number;
+  #newest: Version;
+  #needsDecision: boolean;
+  /** The clock is read once, so that the values of one transaction expire together. */
+  #passedMs: number | undefined;
+  #fromMs: number | undefined;
+
+  /**
+   * @param atLeastMs a time that another node's clock has passed
+   * @throws KvError KV_CORRUPT if a record was damaged in transit
+   */
+  constructor(basis: DraftBasis, atLeastMs = 0) {
+    const { keys, states, quorumState } = basis;
+    this.#basis = basis;
+    this.#atLeastMs = atLeastMs;
+    this.#lockTable = quorumState.lockTable && new LockTableDraft(quorumState.lockTable);
+    this.#doubtful = basis.expiry.isUnconfirmed?.() === true ? new Set() : undefined;
+    this.#newest = quorumState.version ?? ballotAt(0);
+    this.#needsDecision = !quorumState.isAgreed;
+    for (const state of states) if (state !== undefined) this.#learn(state.receipts);
+    if (quorumState.proposal !== undefined) this.#learn(quorumState.proposal.receipts);
+    this.#scanned = basis.range && mergeRange(basis, basis.range);
+    for (const { record } of this.#scanned?.copies ?? []) this.#requireDecisionOf(record.version);
+    if (keys.length === 0) return;
+    const open = new Map(
+      quorumState.proposal?.records.map(({ key, value }) => [byteText(key), value]),
+    );
+    for (const [at, key] of keys.entries()) {
+      const copies = states.map((state) => state?.copies[at]);
+      copies.push(open.get(byteText(key)));
+      this.#chooseRecord(key, copies);
+    }
+  }
+
+  /**
+   * The version that the ballot's versions must exceed, so that its writes win over every record
+   * that the draft has seen.
+   */
+  get newest(): Version {
+    return this.#newest;
+  }
+
+  /** Whether the effects hold only once a proposal is decided, even an empty one. */
+  get needsDecision(): boolean {
+    return this.#needsDecision || this.#lockTable?.isChanged === true;
+  }
+
+  get partition(): Uint8Array {
+    return this.#basis.address.partition;
+  }
+
+  get lockTable(): LockTableDraft {
+    return (this.#lockTable ??= new LockTableDraft(undefined));
+  }
+
+  /** The lock table to propose. */
+  encodedLockTable(): Uint8Array | undefined {
+    return this.#lockTable?.encode();
+  }
+
+  /** Whether the draft has compared an expiry with the clock. */
+  get usesClock(): boolean {
+    return this.#passedMs !== undefined;
+  }
+
+  /** Whether every node knows a feature. */
+  has(feature: Parameters<typeof isAvailable>[1]): boolean {
+    return isAvailable(this.#basis.settings, feature);
+  }
+
+  /** The records to propose. */
+  records(): readonly KeyValue[] {
+    return [...this.#written.values()];
+  }
+
+  recordOf(key: Uint8Array): StoredRecord | undefined {
+    return this.#records.get(byteText(key));
+  }
+
+  /**
+   * Replaces the expired values that the commands read with tombstones just below `first`, the
+   * lowest version of the ballot. Call it before `run`.
+   */
+  expire(first: Version): void {
+    const version = { ...first, ...EXPIRY_WRITER };
+    for (const { key, expiresAtMs } of this.#expired)
+      this.#put(key, { version, tombstone: true, expiresAtMs, value: NO_VALUE });
+  }
+
+  /** Runs a command. A write gives `version` to its records. */
+  run(command: Exclude<Command, { kind: 'step' }>, version: Version): Effect {
+    if (command.kind === 'write') return this.#write(command, version);
+    if (command.kind === 'settle') {
+      this.#needsDecision = true;
+      return { kind: 'settled' };
+    }
+    if (command.kind === 'scan') {
+      const by = this.#lockTable?.writerOf(command.range.prefix);
+      return by ? { kind: 'blocked', by } : { kind: 'scanned', scanned: this.#scanned };
+    }
+    const reads = keysReadBy(command);
+    const by = this.#lockTable?.blockerOf({ reads, writes: [] });
+    if (by !== undefined) return { kind: 'blocked', by };
+    const refusal = this.refuseUnconfirmed(reads);
+    if (refusal !== undefined) return refusal;
+    if (command.kind === 'snapshot')
+      return { kind: 'snapshot', snapshot: this.snapshotOf(command.keys, command.keysOnly) };
+    const { key } = command;
+    return { kind: 'read', record: this.recordOf(key), found: this.liveOf(key) !== undefined };
+  }
+
+  snapshotOf(keys: readonly Uint8Array[], keysOnly: boolean): PartitionSnapshot {
+    const entries = keys.map((key) => this.#stateOf(key, keysOnly));
+    const { defaultTtlMs, quorumState } = this.#basis;
+    const nowMs = this.nowMs();
+    // After the clocks were set back, the watermark is ahead of them, and would fail every WATCH.
+    const purgedUntilMs = Math.max(
+      0,
+      Math.min(quorumState.watermarkMs, nowMs - LIMITS.clientTotalMs),
+    );
+    return { nowMs, defaultTtlMs, purgedUntilMs, entries };
+  }
+
+  /** Refuses a command that would start or end a lifetime by an unconfirmed clock. */
+  refuseUnconfirmed(
+    reads: readonly Uint8Array[],
+    writes?: readonly TransactionWrite[],
+    id?: Uint8Array,
+  ): Effect | undefined {
+    const doubtful = this.#doubtful;
+    if (doubtful === undefined) return undefined;
+    if (reads.some((key) => doubtful.has(byteText(key)))) return this.refuseToJudge();
+    if (id !== undefined && isUserId(id)) return unconfirmed('cannot tell how long to keep the id');
+    const isTimed = (write: TransactionWrite): boolean =>
+      write.kind !== 'delete' && (this.#hasPassed(write) || this.#ttlOf(write) !== undefined);
+    return writes?.some(isTimed) === true ? unconfirmed('cannot set an expiry') : undefined;
+  }
+
+  /** Refuses to compare an expiry with an unconfirmed clock. */
+  refuseToJudge(): Effect | undefined {
+    return this.#doubtful && unconfirmed('cannot tell whether a value has expired');
+  }
+
+  /** The receipt of so old a request may be gone, so running it could apply it twice. */
+  refuseTooOld({ ms }: Version): Effect | undefined {
+    const { nowMs } = this.#basis;
+    if (nowMs < ms + SERIAL_LIMITS.retryMs) return undefined;
+    return { kind: 'refused', error: tooOld(ms, nowMs) };
+  }
+
+  /** Returns the receipt of an id. A fence counts only for a `caller` that it rules out. */
+  receiptOf(id: Uint8Array, caller?: CallIdentity): Receipt | undefined {
+    const known = this.#receipts.get(byteText(id));
+    if (known === undefined || !isUserId(id)) return known;
+    if (known.untilMs <= this.#basis.expiry.earliestMs()) return undefined;
+    const fence = fenceOf(known);
+    if (fence === undefined) return known;
+    return caller?.isFunction === true && !isAbove(caller.firstVersion, fence) ? known : undefined;
+  }
+
+  /**
+   * Returns the receipt that a call needs, if any. A user's id always gets one. It is only a fence if
+   * the id's function wrote nothing, or will run again. A generated id needs one if the write applied,
+   * or if another attempt may still run and must get the same refusal.
+   */
+  receiptFor(
+    caller: CallIdentity,
+    { version, result, hasWrites }: CallEnd,
+    fromMs?: number,
+  ): Receipt | undefined {
+    const { id, hash, firstVersion, isRetry, isFunction } = caller;
+    if (!isUserId(id)) {
+      const isNeeded = hasWrites && (isRetry || refusalCodeOf(result) === undefined);
+      const untilMs = firstVersion.ms + SERIAL_LIMITS.retryMs;
+      return isNeeded ? { id, version, hash, untilMs, result } : undefined;
+    }
+    if (isFunction && (!hasWrites || refusalCodeOf(result) === 'KV_CONDITION_FAILED'))
+      return this.has('namespaceIds') ? fenceReceipt(caller, version) : undefined;
+    const untilMs = (fromMs ?? this.latestMs()) + SERIAL_LIMITS.userIdMs;
+    return { id, version, hash, untilMs, result: withCall(result, firstVersion) };
+  }
+
+  store(receipt: Receipt): void {
+    this.#receipts.set(byteText(receipt.id), receipt);
+    this.receipts.push(receipt);
+    this.#needsDecision = true;
+  }
+
+  /** Returns the error of the first condition that does not hold. */
+  refusalBy(conditions: readonly Condition[]): KvError | undefined {
+    return conditionsRefusal(
+      conditions,
+      (key) => this.liveOf(key),
+      (key) => this.#tombstoneOf(key),
+    );
+  }
+
+  /** Returns the version for a lone addition, which keeps its counter's origin. */
+  versionOfSum({ writes }: Transaction, issued: Version): Version {
+    const counter = this.liveOf(writes[0]!.key);
+    return counter ? withOrigin(issued, originOf(counter.version)) : issued;
+  }
+
+  /** Computes what a write stores. A time to live counts from `fromMs`, or else from now. */
+  finalOf(
+    write: TransactionWrite,
+    fromMs?: number,
+  ): (FinalWrite & { readonly sum: bigint | undefined }) | KvError {
+    const { key, originMs } = write;
+    if (write.kind === 'delete' || this.#hasPassed(write))
+      return {
+        key,
+        value: undefined,
+        expiresAtMs: undefined,
+        hasTtl: false,
+        originMs,
+        sum: undefined,
+      };
+    const expiresAtMs = this.#expiryOf(write, fromMs);
+    const sum = write.kind === 'add' ? sumOf(write, this.liveOf(key)?.value) : undefined;
+    if (sum instanceof KvError) return sum;
+    const hasTtl =
+      fromMs !== undefined && this.#ttlOf(write) !== undefined && this.has('commitTtls');
+    const value = write.kind === 'put' ? write.value : utf8Encode(`${sum}`);
+    return { key, value, expiresAtMs, hasTtl, originMs, sum };
+  }
+
+  apply(writes: readonly FinalWrite[], version: Version): void {
+    for (const { key, value, expiresAtMs, originMs } of writes) {
+      const tombstone = value === undefined;
+      this.#put(key, {
+        version: tombstone || originMs === undefined ? version : withOrigin(version, originMs),
+        tombstone,
+        expiresAtMs,
+        value: value ?? NO_VALUE,
+      });
+    }
+  }
+
+  #learn(receipts: readonly Receipt[]): void {
+    for (const receipt of receipts) {
+      const name = byteText(receipt.id);
+      if (isAbove(receipt.version, this.#receipts.get(name)?.version))
+        this.#receipts.set(name, receipt);
+    }
+  }
+
+  /**
+   * Keeps the newest copy of a key. If a replica sent only the version of a newer one, the draft
+   * lacks that value and cannot answer without a ballot.
+   */
+  #chooseRecord(key: Uint8Array, copies: PartitionState['copies']): void {
+    const dataKey = this.#dataKey(key);
+    let winner: StoredRecord | undefined;
+    let digest: Version | undefined;
+    for (const copy of copies) {
+      if (copy instanceof Uint8Array) {
+        const record = decodeRecord(dataKey, copy);
+        if (typeof record === 'string')
+          throw new KvError('KV_CORRUPT', 'a received record failed its checksum');
+        if (isAbove(record.version, winner?.version)) winner = record;
+      } else if (copy !== undefined) digest = higherOf(copy, digest);
+    }
+    if (digest !== undefined && isAbove(digest, winner?.version)) this.#needsDecision = true;
+    if (winner === undefined) return;
+    this.#records.set(byteText(key), winner);
+    // Repair can deliver a record ahead of the rest of its decision, and a read must not show half
+    // of a transaction.
+    this.#requireDecisionOf(winner.version);
+    this.#noteExpiry(key, winner);
+  }
+
+  /**
+   * Notes an expired value, which needs a decided tombstone before it is reported as missing.
+   * Otherwise a proposal in flight or a slower clock could see the value again.
+   */
+  #noteExpiry(key: Uint8Array, record: StoredRecord): void {
+    const { expiresAtMs, version } = record;
+    if (expiresAtMs === undefined || expiresAtMs <= this.#passedEverywhereMs()) return;
+    if (isDecidedExpiry(record) || effectiveView(record, this.nowMs()) === 'found') return;
+    if (this.#doubtful !== undefined && !record.tombstone) {
+      this.#doubtful.add(byteText(key));
+      return;
+    }
+    if (this.#lockTable?.delaysExpiry(key) === true) return;
+    this.#expired.push({ key, expiresAtMs });
+    this.#needsDecision = true;
+    // The tombstone has the lowest writer, so it needs a later timestamp than the value.
+    const highest = { ...highestOf(version.ms), logical: version.logical };
+    this.#newest = higherOf(highest, this.#newest);
+  }
+
+  /** Requires a decision at or above `version`, unless the partition already has one. */
+  #requireDecisionOf(version: Version): void {
+    if (!isAheadOfVotes(version, this.#basis.quorumState)) return;
+    this.#needsDecision = true;
+    this.#newest = higherOf(version, this.#newest);
+  }
+
+  liveOf(key: Uint8Array): StoredRecord | undefined {
+    const record = this.recordOf(key);
+    const atMs = record?.expiresAtMs === undefined ? 0 : this.#passedEverywhereMs();
+    return record && effectiveView(record, atMs) === 'found' ? record : undefined;
+  }
+
+  /** A time that every clock has passed: the purge watermark, less the lead of the hybrid clock. */
+  #passedEverywhereMs(): number {
+    const { quorumState, nowMs } = this.#basis;
+    return quorumState.watermarkMs - Math.max(0, nowMs - this.nowMs());
+  }
+
+  nowMs(): number {
+    const { expiry } = this.#basis;
+    this.#passedMs ??= this.#doubtful ? expiry.latestMs() : expiry.earliestMs();
+    return Math.max(this.#passedMs, this.#atLeastMs);
+  }
+
+  /** The time from which lifetimes count. */
+  latestMs(): number {
+    return (this.#fromMs ??= this.#basis.expiry.latestMs());
+  }
+
+  #stateOf(key: Uint8Array, keysOnly: boolean): KeyState {
+    const live = this.liveOf(key);
+    return {
+      found: live !== undefined,
+      value: keysOnly ? undefined : live?.value,
+      version: live?.version ?? this.#tombstoneOf(key),
+      expiresAtMs: live?.expiresAtMs,
+    };
+  }
+
+  /** Replicas purge at different times, so a tombstone that one may have purged counts as purged. */
+  #tombstoneOf(key: Uint8Array): Version | undefined {
+    const record = this.recordOf(key);
+    if (record === undefined) return undefined;
+    const { purged } = this.#basis;
+    const { version, expiresAtMs } = record;
+    return isPurgeable({ version, expiresAtMs, tombstone: true }, purged) ? undefined : version;
+  }
+
+  #write(write: Write, issued: Version): Effect {
+    const effect = this.#runWrite(write, issued);
+    if (effect.kind !== 'blocked') this.#lockTable?.endTurn(write.turn);
+    return effect;
+  }
+
+  #runWrite(write: Write, issued: Version): Effect {
+    const { id, writes } = write;
+    const known = this.receiptOf(id, write);
+    if (known !== undefined) return repeatOf(write, known);
+    const intent = this.#lockTable?.blockerOf({ reads: keysReadIn(write), writes, id });
+    if (intent !== undefined) return { kind: 'blocked', by: intent };
+    const refusal =
+      this.refuseTooOld(write.firstVersion) ??
+      (this.#doubtful && this.refuseUnconfirmed(keysReadIn(write), writes, id));
+    if (refusal !== undefined) return refusal;
+    const version = isAddition(write) ? this.versionOfSum(write, issued) : issued;
+    const sums: bigint[] = [];
+    const finals = this.refusalBy(write.conditions) ?? this.#finalsOf(writes, sums);
+    const isRefused = finals instanceof KvError;
+    if (!isRefused) {
+      const reserved = this.#lockTable?.holderOf(
+        writes.map(({ key }) => key),
+        write.turn,
+      );
+      if (reserved !== undefined) return { kind: 'blocked', by: reserved };
+      this.apply(finals, version);
+    }
+    const result = encodeResult(isRefused ? finals : sums);
+    const receipt = this.receiptFor(write, { version, result, hasWrites: writes.length > 0 });
+    if (receipt !== undefined) this.store(receipt);
+    if (isRefused) return { kind: 'refused', error: finals };
+    const untilMs = receipt === undefined || fenceOf(receipt) !== undefined ? 0 : receipt.untilMs;
+    return { kind: 'written', version, sums: sumsAsGiven(write, sums), untilMs, isRepeat: false };
+  }
+
+  #finalsOf(writes: readonly TransactionWrite[], sums: bigint[]): readonly FinalWrite[] | KvError {
+    const finals: FinalWrite[] = [];
+    for (const write of writes) {
+      const final = this.finalOf(write);
+      if (final instanceof KvError) return final;
+      if (final.sum !== undefined) sums.push(final.sum);
+      finals.push(final);
+    }
+    return finals;
+  }
+
+  #put(key: Uint8Array, content: RecordContent): void {
+    const record = makeRecord(this.#dataKey(key), content, transientBytes);
+    const name = byteText(key);
+    this.#records.set(name, record);
+    this.#written.set(name, { key, value: record.encoded });
+  }
+
+  #hasPassed(write: TransactionWrite): boolean {
+    const expiresAtMs = write.kind === 'put' ? write.expiresAtMs : undefined;
+    return typeof expiresAtMs === 'number' && expiresAtMs <= this.nowMs();
+  }
+
+  #expiryOf(
+    write: Exclude<TransactionWrite, { kind: 'delete' }>,
+    fromMs: number | undefined,
+  ): number | undefined {
+    if (write.kind === 'put' && write.expiresAtMs !== undefined)
+      return write.expiresAtMs === 'never' ? undefined : write.expiresAtMs;
+    const ttlMs = this.#ttlOf(write);
+    if (ttlMs !== undefined) return expiryOf(ttlMs, fromMs ?? this.latestMs());
+    return write.kind === 'add' ? this.liveOf(write.key)?.expiresAtMs : undefined;
+  }
+
+  /** Returns the time to live that a write starts. A counter keeps its expiry by default. */
+  #ttlOf(write: Exclude<TransactionWrite, { kind: 'delete' }>): number | undefined {
+    if (write.kind === 'put' && write.expiresAtMs !== undefined) return undefined;
+    const hasCounter = write.kind === 'add' && this.liveOf(write.key) !== undefined;
+    return write.ttlMs ?? (hasCounter ? undefined : this.#basis.defaultTtlMs);
+  }
+
+  #dataKey(key: Uint8Array): Uint8Array {
+    const { namespace, token } = this.#basis.address;
+    return encodeDataKey({ namespace, token, key });
+  }
+}
+
+function unconfirmed(what: string): Effect {
+  return { kind: 'refused', error: unconfirmedClock(what) };
+}
+
+function tooOld(firstAttemptMs: number, nowMs: number): KvError {
+  return new KvError(
+    'KV_SUPERSEDED',
+    `the request was first sent ${formatDuration(nowMs - firstAttemptMs)} ago, but retries are recognised for only ${formatDuration(SERIAL_LIMITS.retryMs)}; check the client's clock, and read the key before you write again`,
+    // The cluster's clock can run seconds ahead, and a node rejects ids from the future.
+    { supersededBy: highestOf(nowMs - SERIAL_LIMITS.retryMs / 10) },
+  );
+}

@@ -1,0 +1,135 @@
+import { ballotAt } from '../../../core/serial/paxos-rules.js';
+import type { KeyValue } from '../../../core/serial/serial-messages.js';
+import {
+  decodeReceipt,
+  decodeStateKey,
+  encodeReceipt,
+  STATE_KEYS,
+  STATE_KIND,
+  STATE_PREFIX,
+  type StateKey,
+} from '../../../core/serial/state-format.js';
+import type { ClusterSettings } from '../../../core/settings.js';
+import type { HlcService } from '../../../core/version/hlc.js';
+import { eachAtOnce } from '../../../stdx/at-once.js';
+import { nameOf } from '../paxos/registers.js';
+import { putReceipt, type RangeStateParts } from '../handover/range-state.js';
+import { damagedReceipt, encodeId, isUserId, removableBeforeMs } from './receipts.js';
+import { SERIAL_LIMITS } from '../serial-limits.js';
+
+export interface ReceiptSweepParts extends RangeStateParts {
+  readonly hlc: HlcService;
+  readonly settings: () => ClusterSettings;
+}
+
+/** The store range of all receipts, and the marks of heads with a lock table. */
+export const RECEIPT_KEYS = {
+  gte: Uint8Array.of(STATE_PREFIX, STATE_KIND.receipt),
+  lt: STATE_KEYS.lt,
+} as const;
+
+/**
+ * How many receipts a sweep visits for each one that is written meanwhile. It must be several,
+ * because most of those visited have not expired yet.
+ */
+const VISITS_PER_WRITE = 4;
+
+/** One pass over the receipts. It removes the expired ones, and marks the corrupt ones. */
+export class ReceiptSweep {
+  /** The whole pass leaves no receipt of an id that was generated before this time. */
+  readonly sweptBeforeMs: number;
+  readonly #parts: ReceiptSweepParts;
+  #written: number;
+
+  constructor(parts: ReceiptSweepParts) {
+    this.#parts = parts;
+    this.#written = parts.filter.written;
+    this.sweptBeforeMs = removableBeforeMs(parts, encodeId(ballotAt(0))) - SERIAL_LIMITS.retryMs;
+  }
+
+  /**
+   * Returns the pages for the next step. A step takes as long as a write, so with a fixed size the
+   * sweep would fall behind under load.
+   */
+  nextPages(): number {
+    const { written } = this.#parts.filter;
+    const pages = (VISITS_PER_WRITE * (written - this.#written)) / SERIAL_LIMITS.pageEntries;
+    this.#written = written;
+    return Math.min(SERIAL_LIMITS.sweepPages, 1 + Math.floor(pages));
+  }
+
+  /** Sweeps the entries that this node owns, and passes the others to `disown`. @throws KvError */
+  async step(
+    entries: readonly KeyValue[],
+    disown: (address: StateKey, key: Uint8Array) => Promise<void>,
+  ): Promise<void> {
+    const { filter, isOwned } = this.#parts;
+    const work: Promise<void>[] = [];
+    const generated: Uint8Array[] = [];
+    const damaged: { address: StateKey; key: Uint8Array }[] = [];
+    const byPartition = new Map<string, { address: StateKey; keys: Uint8Array[] }>();
+    for (const { key, value } of entries) {
+      const address = decodeStateKey(key);
+      if (address?.kind === STATE_KIND.pending && !isOwned(address))
+        work.push(disown(address, key));
+      if (address?.kind !== STATE_KIND.receipt) continue;
+      filter.note(address.id);
+      const receipt = decodeReceipt(key, value);
+      if (!isOwned(address)) work.push(disown(address, key));
+      else if (receipt === undefined) damaged.push({ address, key });
+      else if (receipt.untilMs >= removableBeforeMs(this.#parts, address.id)) continue;
+      else if (!isUserId(address.id)) generated.push(key);
+      else {
+        const group = byPartition.get(nameOf(address)) ?? { address, keys: [] };
+        group.keys.push(key);
+        byPartition.set(nameOf(address), group);
+      }
+    }
+    while (generated.length > 0)
+      work.push(this.#remove(generated.splice(0, SERIAL_LIMITS.pageEntries)));
+    for (const { address, keys } of byPartition.values())
+      work.push(this.#removeUsersIds(address, keys));
+    // Mark few receipts at once: each may need the mutex of the same register, whose queue is
+    // bounded.
+    await Promise.all([
+      ...work,
+      eachAtOnce(damaged, SERIAL_LIMITS.settlesAtOnce, (one) =>
+        this.#markDamaged(one.address, one.key),
+      ),
+    ]);
+  }
+
+  /**
+   * Removes expired receipts of users' ids. A commit may have reused an id since the page was read,
+   * so each is checked again under the register's mutex, which a whole page shares.
+   */
+  async #removeUsersIds(address: StateKey, keys: Uint8Array[]): Promise<void> {
+    const { registers, state } = this.#parts;
+    const isExpired = async (key: Uint8Array): Promise<boolean> => {
+      const value = await state.get(key);
+      const receipt = value instanceof Uint8Array ? decodeReceipt(key, value) : undefined;
+      return receipt !== undefined && receipt.untilMs < removableBeforeMs(this.#parts, address.id);
+    };
+    while (keys.length > 0) {
+      const page = keys.splice(0, SERIAL_LIMITS.pageEntries);
+      await registers.of(address).withMutex(async () => {
+        const expired = await Promise.all(page.map(isExpired));
+        await this.#remove(page.filter((_, at) => expired[at]));
+      });
+    }
+  }
+
+  #remove(keys: readonly Uint8Array[]): Promise<void> {
+    const operations = keys.map((key) => ({ type: 'del', key }) as const);
+    return this.#parts.state.write({ operations, priority: 'background' });
+  }
+
+  #markDamaged(address: StateKey, key: Uint8Array): Promise<void> {
+    const untilMs = this.#parts.hlc.read().ms + SERIAL_LIMITS.userIdMs;
+    const value = encodeReceipt(key, damagedReceipt(address.id, untilMs));
+    return putReceipt(this.#parts, address, {
+      entry: { key, value },
+      replaces: (held) => held === undefined,
+    });
+  }
+}

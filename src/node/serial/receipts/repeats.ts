@@ -1,0 +1,73 @@
+import { KvError } from '../../../core/errors.js';
+import type { Receipt } from '../../../core/serial/serial-messages.js';
+import type { TransactionWrite } from '../../../core/transaction.js';
+import { compareBytes, equalBytes } from '../../../stdx/bytes.js';
+import type { Hash64 } from '../../../stdx/hash64.js';
+import type { Effect, Write } from '../paxos/commands.js';
+import { fenceOf, hasApplied, hashOf, resultOf } from './receipts.js';
+
+/**
+ * Sorts a call's writes by key, and hashes its content in that order. Its receipt then also fits a
+ * repeat that lists the same conditions and writes in another order.
+ */
+export function inKeyOrder(write: Write): Write {
+  if (write.isFunction) return write;
+  const writes = write.writes.toSorted(byKey);
+  const hash = hashOf({ conditions: write.conditions.toSorted(byKey), writes });
+  return { ...write, writes, hash, given: write };
+}
+
+/** Puts the sums of a call's additions into the order in which its caller gave those. */
+export function sumsAsGiven({ writes, given }: Write, sums: readonly bigint[]): readonly bigint[] {
+  if (given === undefined || sums.length < 2) return sums;
+  const positions = new Map(additionsIn(writes).map((write, at) => [write, at]));
+  return additionsIn(given.writes).map((write) => sums[positions.get(write) ?? 0]!);
+}
+
+/** Returns the effect of a call whose id has a receipt. */
+export function repeatOf(write: Write, receipt: Receipt): Effect {
+  if (fenceOf(receipt) !== undefined) {
+    const message = 'a commit with the same id has ended without a write meanwhile';
+    return { kind: 'refused', error: new KvError('KV_CONDITION_FAILED', message) };
+  }
+  const { result, isRepeat } = resultOf(receipt, write.firstVersion);
+  // A receipt from before metadata format 13 has the order of its first call.
+  const given = write.given ?? write;
+  const sorted = isSameHash(receipt.hash, given.hash) ? undefined : inKeyOrder(given);
+  if (sorted !== undefined && !isSameHash(receipt.hash, sorted.hash))
+    return { kind: 'refused', error: reused(!hasApplied(receipt)) };
+  if (result instanceof KvError) return { kind: 'refused', error: withOwnIndex(result, write) };
+  const { version, untilMs } = receipt;
+  const sums = sorted === undefined ? result : sumsAsGiven(sorted, result);
+  return { kind: 'written', version, sums, untilMs, isRepeat };
+}
+
+function reused(wasRefused: boolean): KvError {
+  const advice = wasRefused
+    ? 'was refused, and wrote nothing; use a new id to try again'
+    : 'has applied; this one wrote nothing, and needs a new id only if it is meant to apply as well';
+  return new KvError('KV_ID_REUSED', `the id belongs to a different request, which ${advice}`);
+}
+
+/** A stored refusal counts the conditions in the order of the first call. */
+function withOwnIndex(refusal: KvError, { conditions }: Write): KvError {
+  const { code, message, condition } = refusal;
+  if (condition === undefined) return refusal;
+  const isFailed = ({ key }: { readonly key: Uint8Array }): boolean =>
+    equalBytes(key, condition.key);
+  if (isFailed(conditions[condition.index]!)) return refusal;
+  const index = conditions.findIndex(isFailed);
+  return new KvError(code, message, { condition: { ...condition, index } });
+}
+
+function byKey(a: { readonly key: Uint8Array }, b: { readonly key: Uint8Array }): number {
+  return compareBytes(a.key, b.key);
+}
+
+function additionsIn(writes: readonly TransactionWrite[]): TransactionWrite[] {
+  return writes.filter(({ kind }) => kind === 'add');
+}
+
+function isSameHash(a: Hash64, b: Hash64): boolean {
+  return a.hi === b.hi && a.lo === b.lo;
+}

@@ -1,0 +1,238 @@
+import { expected, KvError } from '../../../core/errors.js';
+import { higherOf, isSame } from '../../../core/serial/paxos-rules.js';
+import {
+  joinReports,
+  type Part,
+  type StepOf,
+  type StepResult,
+} from '../../../core/serial/steps.js';
+import type { PartitionSnapshot } from '../../../core/snapshot.js';
+import type { Version } from '../../../core/version/version.js';
+import { assert } from '../../../stdx/assert.js';
+import type { OperationContext } from '../../routing/operation-context.js';
+import type { TraceRecorder } from '../../routing/trace-recorder.js';
+import { isAddition, type Write } from '../paxos/commands.js';
+import type { Participant } from './participants.js';
+import {
+  eachPartition,
+  withoutNames,
+  type Resolution,
+  type Resolver,
+  type RunStep,
+} from './resolver.js';
+import { failAsWrite, withOutcome } from '../paxos/round-failure.js';
+import { SERIAL_LIMITS } from '../serial-limits.js';
+
+/** What every step of one call needs. */
+export interface CallTask {
+  readonly namespace: number;
+  /** Monotonic time. */
+  readonly deadlineMs: number;
+  readonly trace: TraceRecorder | undefined;
+}
+
+/** A transaction or snapshot with several participants. */
+export interface CrossCall extends CallTask {
+  readonly participants: readonly Participant[];
+  readonly age: Version;
+  readonly turn: Version | undefined;
+  readonly keysOnly: boolean;
+  /** Undefined if the call stores nothing. */
+  readonly write: Write | undefined;
+  /** Receives what each participant has read. Only those of the last attempt count. @throws KvError */
+  readonly onRead?: (participant: Participant, snapshot: PartitionSnapshot) => void;
+}
+
+export interface AttemptParts {
+  readonly context: OperationContext;
+  readonly step: RunStep;
+  readonly resolver: Resolver;
+}
+
+/** What the coordinator chooses for one attempt. */
+interface AttemptPlan extends Pick<Part, 'fromMs' | 'passedMs'> {
+  readonly anchor: Participant;
+  readonly decider: Participant;
+  readonly holdMs: number;
+}
+
+export type ResultOf<K extends StepResult['kind']> = Extract<StepResult, { readonly kind: K }>;
+
+/** One run of the two-phase commit: intend, decide, and then resolve and forget in the background. */
+export class TransactionAttempt {
+  readonly #parts: AttemptParts;
+  readonly #call: CrossCall;
+  readonly #plan: AttemptPlan;
+  readonly #attempt: Version;
+  /** The participants that may have an intent, and the replies of those that do. */
+  readonly #held = new Map<Participant, ResultOf<'held'> | undefined>();
+  /** Until `decide` is proposed or passed on, the attempt cannot commit. */
+  #mayCommit = false;
+
+  constructor(parts: AttemptParts, call: CrossCall, plan: AttemptPlan) {
+    this.#parts = parts;
+    this.#call = call;
+    this.#plan = plan;
+    this.#attempt = parts.context.hlc.issue('order');
+  }
+
+  /** @throws KvError whose outcome says whether the attempt may have committed */
+  async run(): Promise<ResultOf<'ended' | 'repeated' | 'aborted'>> {
+    const { context, resolver } = this.#parts;
+    const deadlineMs = stepDeadlineMs(this.#call, context.clock.monotonicMs());
+    let end = await this.#intendAll(deadlineMs).catch(expected);
+    end ??= await this.#decide(deadlineMs).catch(expected);
+    const result = end instanceof KvError && this.#mayCommit ? await this.#abort(end) : end;
+    resolver.inBackground(() => this.#release(result));
+    if (result instanceof KvError) throw result;
+    assert(
+      result.kind === 'ended' || result.kind === 'repeated' || result.kind === 'aborted',
+      'the decider says how an attempt has ended',
+    );
+    if (result.kind === 'ended' && result.snapshot !== undefined)
+      this.#call.onRead?.(this.#plan.decider, result.snapshot);
+    return result;
+  }
+
+  /** Stores the intents. Returns the call's receipt, if a participant has one. @throws KvError */
+  async #intendAll(deadlineMs: number): Promise<StepResult | undefined> {
+    const { namespace, trace, age, participants, onRead } = this.#call;
+    const { context, step } = this.#parts;
+    const { holdMs } = this.#plan;
+    const holder = { attempt: this.#attempt, age, holdMs, coordinator: context.router.ownId };
+    const others = participants.filter((one) => one !== this.#plan.decider);
+    let repeated: ResultOf<'repeated'> | undefined;
+    await eachPartition(others, async (participant) => {
+      if (repeated !== undefined) return;
+      this.#held.set(participant, undefined);
+      // A lock that has nothing to apply must not depend on another range.
+      const { partition: decider } = onlyReads(this.#call) ? participant : this.#plan.decider;
+      const result = await step(
+        { namespace, partition: participant.partition, deadlineMs, trace },
+        { kind: 'intend', part: this.#partOf(participant), mayWound: true, decider, ...holder },
+      );
+      if (result.kind === 'repeated') repeated = result;
+      if (result.kind !== 'held') return;
+      this.#held.set(participant, { ...result, snapshot: undefined });
+      if (result.snapshot !== undefined) onRead?.(participant, result.snapshot);
+    }).catch((error: unknown) => {
+      if (repeated === undefined || !(error instanceof KvError)) throw error;
+    });
+    return repeated;
+  }
+
+  /** @throws KvError */
+  async #decide(deadlineMs: number): Promise<StepResult> {
+    const { namespace, trace } = this.#call;
+    const { partition } = this.#plan.decider;
+    const isRead = onlyReads(this.#call);
+    const onSent = (): void => {
+      this.#mayCommit = !isRead;
+    };
+    const task = { namespace, partition, deadlineMs, trace, onSent };
+    const end = await this.#parts.step(task, this.#decideStep());
+    if (!isRead || end.kind !== 'ended' || (await this.holdsAllLocks())) return end;
+    return { kind: 'aborted', passedMs: 0 };
+  }
+
+  #decideStep(): StepOf<'decide'> {
+    const { age, write } = this.#call;
+    const held = [...this.#held].map(([participant, result]) => {
+      assert(result !== undefined, 'an attempt holds all its keys when it is decided');
+      return { participant, ...result };
+    });
+    return {
+      kind: 'decide',
+      attempt: this.#attempt,
+      age,
+      part: this.#partOf(this.#plan.decider),
+      report: joinReports(held.map(({ report }) => report)),
+      intents: held
+        .filter(({ participant }) => this.#storesIn(participant))
+        .map(({ participant: { partition }, version }) => ({ partition, version })),
+      above: held.reduce((highest, { version }) => higherOf(version, highest), this.#attempt),
+      call: write,
+      hasWrites: write !== undefined && write.writes.length > 0,
+      isAddition: write !== undefined && isAddition(write),
+    };
+  }
+
+  /**
+   * Whether no waiter has dropped a lock. The decider of an attempt that only reads does not hear of that.
+   * @throws KvError
+   */
+  async holdsAllLocks(): Promise<boolean> {
+    const { namespace, deadlineMs, trace } = this.#call;
+    let lost = 0;
+    await eachPartition([...this.#held], async ([{ partition }, own]) => {
+      if (lost > 0) return;
+      const task = { namespace, partition, deadlineMs, trace };
+      const { intents } = await this.#parts.resolver.lockTableOf(task).catch(failAsWrite);
+      if (!intents.some(({ version }) => isSame(version, own?.version))) lost += 1;
+    });
+    return lost === 0;
+  }
+
+  /**
+   * Asks the decider to abort after `decide` has failed. Returns that failure if the attempt is aborted,
+   * or else how it has ended.
+   * @throws KvError with an unknown outcome if the decider does not answer
+   */
+  async #abort(failure: KvError): Promise<StepResult | KvError> {
+    const { context, step, resolver } = this.#parts;
+    const { namespace, deadlineMs } = this.#call;
+    const decider = { namespace, partition: this.#plan.decider.partition };
+    const abort = { kind: 'abort', attempt: this.#attempt } as const;
+    const known = await step({ deadlineMs, ...decider }, abort).catch(expected);
+    // Later, the decider no longer knows whether an attempt without an outcome has committed.
+    const isRecent = context.hlc.read().ms < this.#attempt.ms + SERIAL_LIMITS.retryMs;
+    if (!(known instanceof KvError) && isRecent) return known.kind === 'aborted' ? failure : known;
+    // The attempt may have committed, so only its decider can free the intents.
+    resolver.inBackground(async () => this.#release(await step(decider, abort)));
+    throw withOutcome(failure, true);
+  }
+
+  /** Frees the intents of an attempt that has ended, or can no longer commit. */
+  #release(end: StepResult | KvError): Promise<void> {
+    const attempt = this.#attempt;
+    const ended = end instanceof KvError || end.kind !== 'ended' ? undefined : end;
+    const short = ended?.outcome && withoutNames(ended.outcome);
+    const above = ended?.receipt.version ?? attempt;
+    const resolutions = [...this.#held].map(([participant, held]): Resolution => {
+      const outcome = this.#storesIn(participant) ? short : undefined;
+      const version = outcome && held?.version;
+      const step = { kind: 'resolve', attempt, version, outcome, above } as const;
+      return { partition: participant.partition, step };
+    });
+    const decider = { namespace: this.#call.namespace, partition: this.#plan.decider.partition };
+    return this.#parts.resolver.release(decider, resolutions, short?.attempt);
+  }
+
+  /** Whether a participant gets records or the call's receipt. */
+  #storesIn(participant: Participant): boolean {
+    const keepsReceipt = participant === this.#plan.anchor && this.#call.write !== undefined;
+    return keepsReceipt || participant.writes.length > 0;
+  }
+
+  #partOf(participant: Participant): Part {
+    const { conditions, writes, reads, ranks } = participant;
+    const { anchor, fromMs, passedMs } = this.#plan;
+    const { keysOnly, turn, write } = this.#call;
+    const call = participant === anchor ? write : undefined;
+    const claimedId = participant !== anchor && write?.isClaimed === true ? write.id : undefined;
+    return { conditions, writes, reads, ranks, keysOnly, call, claimedId, turn, fromMs, passedMs };
+  }
+}
+
+/** Whether a call stores nothing that depends on what it reads. */
+export function onlyReads({ write }: CrossCall): boolean {
+  return write === undefined || (write.isFunction && write.writes.length === 0);
+}
+
+/** Keeps a little of a call's time, to make a failure certain and to report its cause. */
+export function stepDeadlineMs(
+  { deadlineMs }: Pick<CallTask, 'deadlineMs'>,
+  nowMs: number,
+): number {
+  return deadlineMs - Math.min(SERIAL_LIMITS.abortMs, (deadlineMs - nowMs) / 4);
+}

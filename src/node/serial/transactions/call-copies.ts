@@ -1,0 +1,33 @@
+import { expected, KvError } from '../../../core/errors.js';
+
+interface Running<T> {
+  readonly deadlineMs: number;
+  readonly end: Promise<T | KvError>;
+}
+
+/**
+ * Runs the copies of a call one at a time. A client sends a waiting call again, and if each copy
+ * took locks of its own, the waits would grow with every copy.
+ */
+export class CallCopies<T> {
+  /** Bounded by the node's budget for client requests. */
+  readonly #running = new Map<string, Running<T>>();
+
+  /**
+   * @param work gets the result of the copy that it has waited for, if that one succeeded
+   * @throws KvError
+   */
+  async run(name: string, deadlineMs: number, work: (earlier?: T) => Promise<T>): Promise<T> {
+    const before = this.#running.get(name);
+    const start = (earlier: T | KvError): Promise<T> =>
+      earlier instanceof KvError ? work() : work(earlier);
+    // A copy must end by its own deadline.
+    if (before !== undefined && before.deadlineMs > deadlineMs) return await work();
+    const end = (before === undefined ? work() : before.end.then(start)).catch(expected);
+    this.#running.set(name, { deadlineMs, end });
+    const result = await end;
+    if (this.#running.get(name)?.end === end) this.#running.delete(name);
+    if (result instanceof KvError) throw result;
+    return result;
+  }
+}

@@ -1,0 +1,63 @@
+import { KvError } from '../../../core/errors.js';
+import { tokenOf } from '../../../core/ring/token.js';
+import type { Intent } from '../../../core/serial/lock-table.js';
+import type { PartitionId } from '../../../core/serial/state-format.js';
+import { assert } from '../../../stdx/assert.js';
+import { equalBytes, hex32 } from '../../../stdx/bytes.js';
+import { describeReports, findUnavailable, unavailable } from '../../routing/explain.js';
+import type { OperationContext } from '../../routing/operation-context.js';
+import { votersOf, type Voters } from '../paxos/voters.js';
+
+/** Returns KV_UNAVAILABLE if too few of a partition's voters are alive. @throws KvError */
+export function missingQuorumOf(
+  context: OperationContext,
+  place: PartitionId,
+): KvError | undefined {
+  const { router } = context;
+  const { plan, requirement } = votersAt(context, place);
+  const short = findUnavailable(requirement, router.aliveOf(plan));
+  return short && unavailable('write', short, router.replicaLiveness(plan));
+}
+
+/**
+ * Returns how many of a partition's voters answer this node now. A frozen node counts as alive for
+ * seconds, but it stops answering at once.
+ * @throws KvError
+ */
+export function answeringVotersOf(
+  context: OperationContext,
+  place: PartitionId,
+): 'all' | 'quorum' | 'too few' {
+  const { router, clock } = context;
+  const { plan, isVoter, isQuorum } = votersAt(context, place);
+  const nowMs = clock.monotonicMs();
+  const answers = (replica: number): boolean => {
+    const { nodeId } = plan.replicas[replica]!;
+    return router.livenessOf(nodeId).state === 'up' && router.silentAtMs(nodeId) > nowMs;
+  };
+  if (isVoter.every((votes, replica) => !votes || answers(replica))) return 'all';
+  return isQuorum(answers) ? 'quorum' : 'too few';
+}
+
+/** Returns the error for the waiters of an intent whose decider has no quorum. @throws KvError */
+export function lostDeciderOf(
+  context: OperationContext,
+  { namespace, partition }: PartitionId,
+  { decider }: Intent,
+): KvError | undefined {
+  if (decider === undefined || equalBytes(decider, partition)) return undefined;
+  const missing = missingQuorumOf(context, { namespace, partition: decider });
+  if (missing === undefined) return undefined;
+  const plans = context.plans();
+  assert(plans !== undefined, 'a node that knows voters has a ring');
+  const { start, end } = plans.view.ring.rangeOf(tokenOf(decider));
+  const range = `0x${hex32(start)}..0x${hex32(end)}`;
+  const { code, replicas, hints } = missing;
+  const brief = `a transaction has locked the key, and waits for the range ${range}, which has no quorum`;
+  const message = `unavailable: ${brief} (${describeReports(replicas)})`;
+  return new KvError(code, message, { brief, replicas, hints });
+}
+
+function votersAt({ plans }: OperationContext, { namespace, partition }: PartitionId): Voters {
+  return votersOf(plans(), { namespace, token: tokenOf(partition) });
+}

@@ -1,0 +1,199 @@
+import { expected, KvError } from '../../../core/errors.js';
+import { LIMITS } from '../../../core/limits.js';
+import {
+  decodeLockTable,
+  isSameIntent,
+  type Intent,
+  type LockTable,
+  type AttemptOutcome,
+} from '../../../core/serial/lock-table.js';
+import { isSame } from '../../../core/serial/paxos-rules.js';
+import type { PartitionId } from '../../../core/serial/state-format.js';
+import type { Step, StepOf, StepResult } from '../../../core/serial/steps.js';
+import type { Version } from '../../../core/version/version.js';
+import { pause } from '../../../env/pause.js';
+import { assert } from '../../../stdx/assert.js';
+import { eachAtOnce } from '../../../stdx/at-once.js';
+import { equalBytes } from '../../../stdx/bytes.js';
+import type { TraceRecorder } from '../../routing/trace-recorder.js';
+import { lostDeciderOf } from './quorum-checks.js';
+import type { ProposerParts } from '../paxos/round.js';
+import { SERIAL_LIMITS } from '../serial-limits.js';
+
+export interface StepTask extends PartitionId {
+  /** Monotonic time. Without one, the step has the time of a request. */
+  readonly deadlineMs?: number | undefined;
+  readonly trace?: TraceRecorder | undefined;
+  readonly isForwarded?: boolean | undefined;
+  /** Called before the step is proposed or passed on. A step that fails before that has no effect. */
+  readonly onSent?: (() => void) | undefined;
+}
+
+/** Runs a step in its partition, on this node or another. @throws KvError */
+export type RunStep = (task: StepTask, step: Step) => Promise<StepResult>;
+
+/** The step that ends one intent. */
+export interface Resolution {
+  readonly partition: Uint8Array;
+  readonly step: StepOf<'resolve'>;
+}
+
+/** Whether anybody still waits for an intent, and whether one of them is older than its holder. */
+export type Waiters = () => 'none' | 'younger' | 'older';
+
+/** Ends transactions: those of this node, and those that their coordinators have left behind. */
+export class Resolver {
+  readonly #parts: ProposerParts;
+  readonly #step: RunStep;
+  #running = 0;
+
+  constructor(parts: ProposerParts, step: RunStep) {
+    this.#parts = parts;
+    this.#step = step;
+  }
+
+  /** Ends intents after their call has been answered. Beyond the limit, the owners' upkeep does it. */
+  inBackground(work: () => Promise<unknown>): void {
+    if (this.#running >= SERIAL_LIMITS.releases) return;
+    this.#running += 1;
+    void work()
+      .catch(expected)
+      .then(() => (this.#running -= 1));
+  }
+
+  /**
+   * Resolves to true when an intent is gone, or to false when nobody waits for that.
+   * @throws KvError if the intent is overdue, and its decider has no quorum
+   */
+  async outlast(place: PartitionId, intent: Intent, waiters: Waiters): Promise<boolean> {
+    const { context, stopping } = this.#parts;
+    const startMs = context.clock.monotonicMs();
+    const { firstMs, maxMs } = SERIAL_LIMITS.askMs;
+    for (let delayMs: number = firstMs; ; delayMs = Math.min(2 * delayMs, maxMs)) {
+      await pause(context.clock, delayMs, stopping);
+      const waiting = waiters();
+      if (waiting === 'none' || stopping.aborted) return false;
+      const aborts = waiting === 'older' || this.#isOverdue(intent, startMs);
+      const isGone = await this.#end(place, intent, aborts).catch(expected);
+      if (isGone === true) return true;
+      if (isGone === false || !this.#isOverdue(intent, startMs)) continue;
+      // After any other failure it asks again, until the waiters' own deadlines.
+      const lost = lostDeciderOf(context, place, intent);
+      if (lost !== undefined) throw lost;
+    }
+  }
+
+  /** Ends the intents that a partition has now. @throws KvError */
+  async endIntents(place: PartitionId): Promise<void> {
+    const { clock } = this.#parts.context;
+    const { intents } = await this.lockTableOf(place);
+    await eachAtOnce(intents, SERIAL_LIMITS.settlesAtOnce, async (intent) => {
+      const untilMs = clock.monotonicMs() + LIMITS.requestMs;
+      const waiters = () => (clock.monotonicMs() < untilMs ? 'younger' : 'none');
+      if (!(await this.outlast(place, intent, waiters)))
+        throw new KvError('KV_UNAVAILABLE', 'a transaction of the partition could not be ended');
+    });
+  }
+
+  /** Resolves the intents of the outcomes from before `ms`, and removes those. Returns whether all went. */
+  async endOutcomes(place: PartitionId, ms: number): Promise<boolean> {
+    const due = (await this.lockTableOf(place)).outcomes.filter(({ version }) => version.ms <= ms);
+    await eachAtOnce(due, SERIAL_LIMITS.settlesAtOnce, async (outcome) => {
+      const { attempt, version: above } = outcome;
+      const short = withoutNames(outcome);
+      const resolutions = outcome.intents.map(({ partition, version }): Resolution => {
+        return { partition, step: { kind: 'resolve', attempt, version, outcome: short, above } };
+      });
+      // A partition without a quorum must not hold up the other outcomes.
+      await this.release(place, resolutions, attempt);
+    });
+    if (due.length === 0) return true;
+    return (await this.lockTableOf(place)).outcomes.every(({ version }) => version.ms > ms);
+  }
+
+  /**
+   * Ends an attempt's intents, and only then removes its outcome from the decider. What fails is left
+   * to the upkeep of the owners.
+   */
+  async release(
+    decider: PartitionId,
+    resolutions: readonly Resolution[],
+    forgets: Version | undefined,
+  ): Promise<void> {
+    const { namespace } = decider;
+    let failures = 0;
+    await eachPartition(resolutions, async ({ partition, step }) => {
+      const result = await this.#step({ namespace, partition }, step).catch(expected);
+      if (result instanceof KvError) failures += 1;
+    });
+    if (failures === 0 && forgets !== undefined)
+      await this.#step(decider, { kind: 'forget', attempt: forgets }).catch(expected);
+  }
+
+  /** Returns the outcome only if it names this intent. Any other intent is dropped. */
+  outcomeFor(
+    partition: Uint8Array,
+    { version }: Intent,
+    outcome?: AttemptOutcome,
+  ): AttemptOutcome | undefined {
+    const isNamed = outcome?.intents.some(
+      (one) => isSame(one.version, version) && equalBytes(one.partition, partition),
+    );
+    return outcome !== undefined && isNamed === true ? withoutNames(outcome) : undefined;
+  }
+
+  /** Returns whether the intent is gone. @throws KvError */
+  async #end(place: PartitionId, intent: Intent, aborts: boolean): Promise<boolean> {
+    const { attempt, version, decider } = intent;
+    if (!(await this.lockTableOf(place)).intents.some((one) => isSameIntent(one, intent)))
+      return true;
+    let found: AttemptOutcome | undefined;
+    let above = version;
+    if (decider !== undefined) {
+      const there = { namespace: place.namespace, partition: decider };
+      if (aborts) {
+        const end = await this.#step(there, { kind: 'abort', attempt });
+        if (end.kind === 'ended') [found, above] = [end.outcome, end.receipt.version];
+      } else {
+        found = (await this.lockTableOf(there)).outcomes.find((one) =>
+          isSame(one.attempt, attempt),
+        );
+        above = found?.version ?? above;
+      }
+    }
+    if (found === undefined && !aborts) return false;
+    const outcome = this.outcomeFor(place.partition, intent, found);
+    await this.#step(place, { kind: 'resolve', attempt, version, outcome, above });
+    return true;
+  }
+
+  /** The hybrid clock may stand still after the clocks were set back, so the wait counts too. */
+  #isOverdue({ version, holdMs, coordinator, decider }: Intent, startMs: number): boolean {
+    const { hlc, clock, router } = this.#parts.context;
+    const nowMs = clock.monotonicMs();
+    const heldMs = Math.max(hlc.read().ms - version.ms, nowMs - startMs);
+    if (heldMs >= holdMs) return true;
+    if (decider === undefined || heldMs < SERIAL_LIMITS.holdMs) return false;
+    return router.livenessOf(coordinator).state !== 'up' || router.silentAtMs(coordinator) <= nowMs;
+  }
+
+  /** Reads a partition's decided lock table. @throws KvError */
+  async lockTableOf(task: StepTask): Promise<LockTable> {
+    const result = await this.#step(task, { kind: 'lockTable' });
+    assert(result.kind === 'lockTable', 'the step reads the lock table');
+    return decodeLockTable(result.lockTable);
+  }
+}
+
+/** Runs one piece of work for each partition of a transaction, many at once. */
+export function eachPartition<T>(
+  items: readonly T[],
+  work: (item: T) => Promise<void>,
+): Promise<void> {
+  return eachAtOnce(items, Math.min(items.length, SERIAL_LIMITS.stepsAtOnce), work);
+}
+
+/** An intent needs no list of the others. */
+export function withoutNames(outcome: AttemptOutcome): AttemptOutcome {
+  return { ...outcome, intents: [] };
+}
