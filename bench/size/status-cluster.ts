@@ -11,7 +11,7 @@ import { applyEntry } from '../../src/core/metadata/transformations.js';
 import { targetVoters } from '../../src/core/metadata/voters.js';
 import type { PlanReport } from '../../src/core/rebalance/plan-views.js';
 import { SLOT_COUNT, SLOT_SIZE } from '../../src/core/ring/token.js';
-import { DEFAULT_SETTINGS } from '../../src/core/settings.js';
+import { NEW_CLUSTER_SETTINGS } from '../../src/core/settings.js';
 import type {
   LivenessState,
   NodeReport,
@@ -276,7 +276,11 @@ function metadataOf({
     };
   });
   const { tokens, ...member } = members[0]!;
-  const cluster = { clusterId: 'c'.repeat(16), clusterName: 'large', settings: DEFAULT_SETTINGS };
+  const cluster = {
+    clusterId: 'c'.repeat(16),
+    clusterName: 'large',
+    settings: NEW_CLUSTER_SETTINGS,
+  };
   const change = { kind: 'init', ...cluster, member, tokens } as const;
   const first = applyEntry(undefined, { epoch: 1, id: 'e'.repeat(16), change });
   const voters = targetVoters(members);

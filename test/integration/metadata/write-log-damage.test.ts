@@ -2,7 +2,7 @@ import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
+import { NEW_CLUSTER_SETTINGS } from '../../../src/core/settings.js';
 import { eachTurn } from '../../../src/host/turn.js';
 import { META_FOLDER, openDirectory } from '../../../src/node/wiring/open-directory.js';
 import { LogRecorder } from '../../../src/sim/recorders.js';
@@ -24,7 +24,7 @@ function open(acceptRollback = false): ReturnType<typeof openDirectory> {
     random: new SeededRandom(1),
     log: new LogRecorder().logger('n1'),
   };
-  const intent = { kind: 'init', clusterName: 'kv', settings: DEFAULT_SETTINGS } as const;
+  const intent = { kind: 'init', clusterName: 'kv', settings: NEW_CLUSTER_SETTINGS } as const;
   return openDirectory(
     { ...env, records: new LogDisk(env) },
     { name: 'n1', intent, acceptRollback },

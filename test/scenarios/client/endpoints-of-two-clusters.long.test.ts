@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { DashboardSource } from '../../../src/cli/cluster/dashboard-source.js';
 import type { KvClient } from '../../../src/client/client.js';
 import type { KvError } from '../../../src/core/errors.js';
-import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
+import { NEW_CLUSTER_SETTINGS } from '../../../src/core/settings.js';
 import type { WatchTick } from '../../../src/core/views/event-views.js';
 import { MemoryDisk } from '../../../src/sim/memory-disk.js';
 import type { SimClientOptions } from '../../../src/sim/sim-cluster.js';
@@ -37,7 +37,7 @@ async function loseDisk(cluster: BootedCluster): Promise<BootedCluster> {
   cluster.addMachine('n1', new MemoryDisk());
   // Otherwise the node would stop as soon as its former peers call.
   cluster.startOptions = { ...cluster.startOptions, trust: ['init'] };
-  await cluster.start('n1', { kind: 'init', clusterName: 'sim', settings: DEFAULT_SETTINGS });
+  await cluster.start('n1', { kind: 'init', clusterName: 'sim', settings: NEW_CLUSTER_SETTINGS });
   return cluster;
 }
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
+import { NEW_CLUSTER_SETTINGS } from '../../../src/core/settings.js';
 import type { AlertView } from '../../../src/core/views/status-views.js';
 import { readIdentity } from '../../../src/node/identity/identity-file.js';
 import { MemoryDisk } from '../../../src/sim/memory-disk.js';
@@ -12,7 +12,7 @@ async function mismatches(cluster: SimCluster, name: string): Promise<readonly A
   return alerts.filter(({ code }) => code === 'KV_CLUSTER_MISMATCH');
 }
 
-const INIT = { kind: 'init', clusterName: 'sim', settings: DEFAULT_SETTINGS } as const;
+const INIT = { kind: 'init', clusterName: 'sim', settings: NEW_CLUSTER_SETTINGS } as const;
 const MISMATCH = { code: 'KV_CLUSTER_MISMATCH' };
 const PUT = { kind: 'put', key: 'k', value: 'v' } as const;
 

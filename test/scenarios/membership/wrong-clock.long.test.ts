@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { LIMITS } from '../../../src/core/limits.js';
-import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
+import { NEW_CLUSTER_SETTINGS } from '../../../src/core/settings.js';
 import type { Version } from '../../../src/core/version/version.js';
 import { eachTurn } from '../../../src/host/turn.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
@@ -13,7 +13,7 @@ const TTL_MS = 600_000;
 /** The skew bound: how far a timestamp may be from the true time. */
 const BOUND_MS = 10_000;
 const STEPS = [HOUR_MS, -HOUR_MS];
-const INIT = { kind: 'init', clusterName: 'sim', settings: DEFAULT_SETTINGS } as const;
+const INIT = { kind: 'init', clusterName: 'sim', settings: NEW_CLUSTER_SETTINGS } as const;
 
 /** Returns the true time, from a clock that is never stepped. */
 function rightMs(cluster: BootedCluster): number {
@@ -240,7 +240,7 @@ describe('a node that starts', () => {
     await cluster.until(() => others.every((name) => cluster.sees('n2', name) === 'down'));
     await cluster.execute('n2', { kind: 'put', key, value: 'only here', level: 'any' });
     cluster.kill('n2');
-    cluster.stepClock('n2', DEFAULT_SETTINGS.hintWindowMs + HOUR_MS);
+    cluster.stepClock('n2', NEW_CLUSTER_SETTINGS.hintWindowMs + HOUR_MS);
     await cluster.start('n2');
     await cluster.scheduler.advance(30_000);
     for (const name of others) cluster.launch(name);

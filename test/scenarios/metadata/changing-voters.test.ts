@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { lackOfNodes } from '../../../src/cli/cluster/status-watch.js';
 import { nextVoters } from '../../../src/core/metadata/voters.js';
-import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
+import { NEW_CLUSTER_SETTINGS } from '../../../src/core/settings.js';
 import { eachTurn } from '../../../src/host/turn.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { peerAddressOf } from '../../../src/sim/sim-machine.js';
@@ -21,7 +21,7 @@ async function started(count: number, seed: number, racks = 1): Promise<BootedCl
     dc: 'dc1',
     rack: host === `n${count}` ? `r${racks}` : 'r1',
   });
-  const init = { kind: 'init', clusterName: 'sim', settings: DEFAULT_SETTINGS } as const;
+  const init = { kind: 'init', clusterName: 'sim', settings: NEW_CLUSTER_SETTINGS } as const;
   const clusterId = (await cluster.start('n1', init)).node.clusterId();
   for (let i = 2; i <= count; i++)
     await cluster.start(`n${i}`, { kind: 'join', clusterId, seeds: [peerAddressOf('n1')] });

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { decodeSnapshot, encodeSnapshot } from '../../../src/core/metadata/metadata-codec.js';
-import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
+import { NEW_CLUSTER_SETTINGS } from '../../../src/core/settings.js';
 import { eachTurn } from '../../../src/host/turn.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { peerAddressOf } from '../../../src/sim/sim-machine.js';
@@ -20,7 +20,7 @@ async function start(cluster: BootedCluster, name: string, initialNodes?: number
   cluster.startOptions = { initialNodes };
   if (isKnown) await cluster.start(name);
   else if (seed === undefined)
-    await cluster.start(name, { kind: 'init', clusterName: 'sim', settings: DEFAULT_SETTINGS });
+    await cluster.start(name, { kind: 'init', clusterName: 'sim', settings: NEW_CLUSTER_SETTINGS });
   else {
     const seeds = [peerAddressOf(seed.machine.name)];
     await cluster.start(name, { kind: 'join', clusterId: seed.node.clusterId(), seeds });

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
+import { NEW_CLUSTER_SETTINGS } from '../../../src/core/settings.js';
 import { eachTurn } from '../../../src/host/turn.js';
 import type { NodeIntent } from '../../../src/node/wiring/open-directory.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { BootedCluster } from '../../support/cluster/booted-cluster.js';
 
-const INIT: NodeIntent = { kind: 'init', clusterName: 'sim', settings: DEFAULT_SETTINGS };
+const INIT: NodeIntent = { kind: 'init', clusterName: 'sim', settings: NEW_CLUSTER_SETTINGS };
 
 /**
  * Kills the first start with --init after `events` events, then repeats the command. Returns false
