@@ -7,11 +7,6 @@ import { KvError } from './errors.js';
  * format in every hello; builds of one release number can differ in it.
  */
 export const FEATURES = {
-  earlyPurge: { format: 11, title: 'the early purge' },
-  oneRound: { format: 12, title: 'serial writes in one round' },
-  transactions: { format: 12, title: 'transactions across hash tags' },
-  reverseScans: { format: 12, title: 'reverse scans' },
-  history: { format: 12, title: 'the history of backups' },
   namespaceIds: { format: 13, title: 'ids that hold in a whole namespace' },
   commitTtls: { format: 13, title: "TTLs that count from a transaction's commit" },
 } as const;
@@ -22,7 +17,7 @@ export const FINISHED_FORMAT = Math.max(...Object.values(FEATURES).map(({ format
 /** Whether all nodes know a feature's messages and stored formats, and none can go back. */
 export function isAvailable(
   { finishedFormat = 0 }: { readonly finishedFormat?: number | undefined },
-  feature: Exclude<keyof typeof FEATURES, 'earlyPurge'>,
+  feature: keyof typeof FEATURES,
 ): boolean {
   return finishedFormat >= FEATURES[feature].format;
 }
