@@ -23,7 +23,6 @@ async function programsOf(count: number) {
     `(kv, hostname) => { ${source} return { kv, enqueue, work }; }`,
   ) as (kv: KvClient, hostname: () => string) => Queue;
   const cluster = await ScanCluster.of(3);
-  cluster.finishUpgrade();
   const { namespace } = await cluster.addNamespace({});
   const programs = Array.from({ length: count }, (_, n) => {
     const endpoints = [clientAddressOf('n1')];

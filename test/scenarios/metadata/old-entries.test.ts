@@ -58,7 +58,7 @@ it.each(Object.entries(ABSENCES))(
     await cluster.settle();
     expect(eventsOf('n3')).not.toContain('0.9.1');
     expect(eventsOf('n3')).toContain('caught up with');
-    expect(cluster.node('n3').audited.join('\n')).toMatch(/^decided earlier: .*0\.9\.1$/m);
+    expect(cluster.node('n3').audited.join('\n')).toMatch(/^decided \d+s earlier: .*0\.9\.1$/m);
   },
 );
 

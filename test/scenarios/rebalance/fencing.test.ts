@@ -37,6 +37,8 @@ describe('fencing', () => {
     const { cutOff, proposer, gone } = roles();
     const key = cluster.keyWhere(cutOff, (replicas) => replicas.includes(gone));
     await removeUnheard();
+    // The removed node may not have heard of it either, and would complete a stale quorum.
+    if (cluster.find(gone) !== undefined) cluster.kill(gone);
     cluster.network.healAll();
     const put = await cluster.execute(cutOff, { kind: 'put', key, value: 'new' });
     expect(cluster.at(cutOff).metrics.value('kv_coordinator_replans_total')).toBe(1);

@@ -15,7 +15,6 @@ let cluster: BootedCluster;
 beforeAll(async () => {
   cluster = await BootedCluster.of(1, 1, (one) => {
     one.logLimits = LOG_LIMITS;
-    one.finishUpgrade();
   });
   await addNamespace(cluster, { name: 'redis' });
 });

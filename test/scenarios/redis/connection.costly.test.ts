@@ -15,10 +15,7 @@ const MIB = 1024 * 1024;
 let cluster: BootedCluster;
 
 beforeAll(async () => {
-  cluster = await BootedCluster.of(1, 1, (one) => {
-    withLittleUpkeep(one);
-    one.finishUpgrade();
-  });
+  cluster = await BootedCluster.of(1, 1, withLittleUpkeep);
   const client = new MemoryListener(cluster, 'n1').connect();
   await client.pipeline(['SET a 1', 'SET slow 2', ['SET', 'large', 'v'.repeat(MIB - 100)]]);
 });

@@ -146,10 +146,7 @@ describe('a flush of a value that another listener keeps moving across tags', ()
     ['RENAME', (from, to) => [`RENAME ${from} ${to}`]],
     ['COPY and DEL', (from, to) => ['MULTI', `COPY ${from} ${to}`, `DEL ${from}`, 'EXEC']],
   ])('deletes it, if %s moves it between any two pages', async (_, linesOf) => {
-    const cluster = await BootedCluster.of(3, 1, (one) => {
-      withLittleUpkeep(one);
-      one.finishUpgrade();
-    });
+    const cluster = await BootedCluster.of(3, 1, withLittleUpkeep);
     await addNamespace(cluster, { name: 'redis' });
     const names = ['a', 'b'].sort((x, y) => tokenOf(utf8Encode(x)) - tokenOf(utf8Encode(y)));
     const [low, high] = names as [string, string];

@@ -5,7 +5,7 @@ import { addNamespace, DataStage } from '../../support/redis/data-stage.js';
 let cluster: BootedCluster;
 
 beforeAll(async () => {
-  cluster = await BootedCluster.of(3, 1, (one) => one.finishUpgrade());
+  cluster = await BootedCluster.of(3);
   await addNamespace(cluster, { name: 'redis' });
   await open().client.call('SET opened 1');
   await cluster.scheduler.advance(5_000);

@@ -17,7 +17,6 @@ const exec = async (lines: readonly string[]): Promise<unknown> =>
 beforeAll(async () => {
   cluster = await BootedCluster.of(1, 1, (one) => {
     one.logLimits = LOG_LIMITS;
-    one.finishUpgrade();
   });
   await addNamespace(cluster, { name: 'redis' });
   client = new MemoryListener(cluster, 'n1').connect();

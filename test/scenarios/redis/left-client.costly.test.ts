@@ -12,10 +12,7 @@ import { MemoryListener, type MemoryClient } from '../../support/redis/memory-cl
 let cluster: BootedCluster;
 
 beforeAll(async () => {
-  cluster = await BootedCluster.of(3, 1, (one) => {
-    withLittleUpkeep(one);
-    one.finishUpgrade();
-  });
+  cluster = await BootedCluster.of(3, 1, withLittleUpkeep);
   await addNamespace(cluster, { name: 'redis' });
 });
 

@@ -10,10 +10,7 @@ const TOO_LARGE = 'x'.repeat(1024 * 1024 + 1);
 let cluster: BootedCluster;
 
 beforeAll(async () => {
-  cluster = await BootedCluster.of(3, 1, (one) => {
-    withLittleUpkeep(one);
-    one.finishUpgrade();
-  });
+  cluster = await BootedCluster.of(3, 1, withLittleUpkeep);
   await addNamespace(cluster, { name: 'redis' });
 });
 

@@ -10,10 +10,7 @@ const UNAVAILABLE: unknown = expect.stringMatching(/^-ERR KV_UNAVAILABLE not app
 let cluster: BootedCluster;
 
 beforeAll(async () => {
-  cluster = await BootedCluster.of(5, 1, (one) => {
-    withLittleUpkeep(one);
-    one.finishUpgrade();
-  });
+  cluster = await BootedCluster.of(5, 1, withLittleUpkeep);
   await addNamespace(cluster, { name: 'redis' });
   for (const name of DEAD) cluster.kill(name);
   await cluster.until(() => DEAD.every((name) => cluster.sees('n1', name) === 'down'));

@@ -11,7 +11,7 @@ let listener: MemoryListener;
 let elsewhere: MemoryClient;
 
 beforeAll(async () => {
-  cluster = await BootedCluster.of(3, 1, (one) => one.finishUpgrade());
+  cluster = await BootedCluster.of(3);
   await addNamespace(cluster, { name: 'redis' });
   listener = new MemoryListener(cluster, 'n1');
   elsewhere = new MemoryListener(cluster, 'n2').connect();

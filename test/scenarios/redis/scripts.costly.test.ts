@@ -6,7 +6,7 @@ import { scriptsWithin } from '../../support/redis/script-runs.js';
 let cluster: BootedCluster;
 
 beforeAll(async () => {
-  cluster = await BootedCluster.of(1, 1, (one) => one.finishUpgrade());
+  cluster = await BootedCluster.of(1);
   await addNamespace(cluster, { name: 'redis' });
 });
 

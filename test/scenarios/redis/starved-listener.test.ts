@@ -8,7 +8,7 @@ import { SharedProcessor } from '../../support/shared-processor.js';
 
 /** A listener whose node does 20 operations a second, and whose timers are `lateMs` late. */
 async function slowListener(lateMs: number) {
-  const cluster = await BootedCluster.of(1, 1, (one) => one.finishUpgrade());
+  const cluster = await BootedCluster.of(1);
   await addNamespace(cluster, { name: 'redis' });
   const { process } = cluster.at('n1');
   const after = (delayMs: number, run: () => void) =>

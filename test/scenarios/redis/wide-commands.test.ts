@@ -13,7 +13,7 @@ let cluster: BootedCluster;
 let access: CallerAccess;
 
 beforeAll(async () => {
-  cluster = await BootedCluster.of(1, 1, (one) => one.finishUpgrade());
+  cluster = await BootedCluster.of(1);
   await addNamespace(cluster, { name: 'redis' });
   access = new MemoryListener(cluster, 'n1').openAccess();
 });

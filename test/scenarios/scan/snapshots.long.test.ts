@@ -8,7 +8,7 @@ const WHERE = { namespace: NAMESPACE };
 const TOTAL = 1_000;
 
 async function serialCluster(): Promise<ScanCluster> {
-  const cluster = await ScanCluster.of(3, 3, (one) => one.finishUpgrade());
+  const cluster = await ScanCluster.of(3, 3);
   await cluster.addNamespace({});
   cluster.diskDelayMs = () => cluster.random.nextFloat();
   return cluster;

@@ -128,6 +128,8 @@ it.each([
   const { random } = cluster;
   const logins = new NodeLogins({ node, clock, observer, random, timeoutMs: 2_500 });
   const access = logins.open(readerOf(row.namespace));
-  const guess = await cluster.run(Promise.resolve(access.guess?.('orders', SNAPSHOT.key)));
+  const guess = await cluster.run(
+    Promise.resolve(access.guess?.('orders', utf8Encode('unreserved'))),
+  );
   expect(guess !== undefined).toBe(row.hasGuess);
 });

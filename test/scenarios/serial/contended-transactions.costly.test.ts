@@ -8,10 +8,7 @@ import { BootedCluster, withLittleUpkeep } from '../../support/cluster/booted-cl
 const WHERE = { namespace: NAMESPACE };
 
 async function threeNodes() {
-  const cluster = await BootedCluster.of(3, 5, (one) => {
-    withLittleUpkeep(one);
-    one.finishUpgrade();
-  });
+  const cluster = await BootedCluster.of(3, 5, withLittleUpkeep);
   await createNamespace(cluster);
   const { client: kv } = cluster.client('c');
   /** Runs a transaction, and returns its number of attempts. */

@@ -34,7 +34,6 @@ export class HistoryCluster extends ChangingCluster {
   static async with(historyMs: number | undefined, size = 3): Promise<HistoryCluster> {
     const cluster = new HistoryCluster(new Scheduler(eachTurn), 1);
     cluster.mount.dir = cluster.backups;
-    cluster.finishUpgrade();
     cluster.startOptions = { vnodes: 2, repairCycleMs: 86_400_000, backupFiles: cluster.mount };
     await cluster.boot(size);
     await addNamespace(cluster, 'bank', { mode: 'serial' });

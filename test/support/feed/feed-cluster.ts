@@ -20,7 +20,6 @@ export class FeedCluster extends ScanCluster {
   ): Promise<FeedCluster> {
     const cluster = new FeedCluster(new Scheduler(eachTurn), 1);
     cluster.startOptions = { vnodes: 4, repairCycleMs: DAY_MS, countsKeys: true };
-    if (spec.mode === 'serial') cluster.finishUpgrade();
     prepare?.(cluster);
     await cluster.boot(size);
     await cluster.create(spec);

@@ -47,7 +47,6 @@ export class GroupCluster extends BootedCluster {
     const stage = new GroupCluster(new Scheduler(eachTurn), 1);
     stage.startOptions = { vnodes: 4, repairCycleMs: graceMs };
     stage.settings = { ...stage.settings, graceMs, hintWindowMs: graceMs };
-    stage.finishUpgrade();
     stage.locationOf = (host) => ({ host, rack: 'rack1', dc: host < X ? 'dc1' : 'dc2' });
     stage.observer = {
       launched: ({ machine }, env) => {
