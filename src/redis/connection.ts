@@ -12,7 +12,7 @@ import { wordOf } from './data/commands/arguments.js';
 import type { DataCommands } from './data/data-commands.js';
 import { DATA_LIMITS } from './data/data-limits.js';
 import { failureReply } from './data/failure-reply.js';
-import { replyBytes } from './data/run-steps.js';
+import { replyBytes } from './data/run-job.js';
 import { InputAge, type Staleness } from './input-age.js';
 import { LISTENER_LIMITS } from './listener-limits.js';
 import { LockChannels } from './lock-channels.js';
@@ -53,8 +53,8 @@ export interface ConnectionContext {
   readonly refusal: () => KvError | undefined;
   /** Calls `run` once, after the input that has arrived on all sockets is handled. */
   readonly later: (run: () => void) => void;
-  /** Whether this turn of the event loop has taken long enough. */
-  readonly isTurnOver: () => boolean;
+  /** Whether this pass of the event loop has used up its time slice. */
+  readonly isSliceOver: () => boolean;
   /** The connections without a login, oldest first, and since when they have none. */
   readonly anonymous: Map<Connection, number>;
   readonly forget: (connection: Connection) => void;
@@ -90,8 +90,8 @@ const FIRST_REPLY_BYTES = 1024 * 1024;
 /** A reply of this size is never dropped. */
 const SMALL_REPLY_BYTES = 16 * 1024;
 const STALL_CHECK_MS = 1_000;
-/** The commands that a connection starts between two looks at the length of the turn. */
-const TURN_COMMANDS = 64;
+/** The commands that a connection starts between two looks at the time slice. */
+const SLICE_COMMANDS = 64;
 
 /** How long a draining connection may still start the commands that it has received. */
 export const DRAIN_STARTS_MS = 1_000;
@@ -222,11 +222,11 @@ export class Connection {
   #schedule(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
-    this.#context.later(this.#turn);
+    this.#context.later(this.#pass);
   }
 
-  /** Runs at most once in a turn of the event loop, so that its replies share one write. */
-  readonly #turn = (): void => {
+  /** Runs at most once in a pass of the event loop, so that its replies share one write. */
+  readonly #pass = (): void => {
     this.#isScheduled = false;
     if (this.#isOpen) {
       this.#startCommands();
@@ -250,9 +250,9 @@ export class Connection {
         this.#logInOrClose(errorReply(NO_LOGIN), 'no_login');
         break;
       }
-      const isLong = started > 0 && started % TURN_COMMANDS === 0 && this.#context.isTurnOver();
+      const isLong = started > 0 && started % SLICE_COMMANDS === 0 && this.#context.isSliceOver();
       if (isLong || started === LISTENER_LIMITS.unfinishedCommands) {
-        // Other connections get their turn.
+        // Other connections may run.
         this.#schedule();
         break;
       }
@@ -547,7 +547,7 @@ export class Connection {
       this.#stalledMs = 0;
       return;
     }
-    // The turn also notices when other connections have made room in the listener.
+    // The pass also notices when other connections have made room in the listener.
     this.#stallTimer = this.#context.listener.clock.after(STALL_CHECK_MS, () => {
       this.#stallTimer = undefined;
       this.#stalledMs += STALL_CHECK_MS;

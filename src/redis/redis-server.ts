@@ -19,7 +19,7 @@ import {
 } from './connection.js';
 import { DataCommands } from './data/data-commands.js';
 import { DATA_LIMITS, LARGEST_JOB_MS } from './data/data-limits.js';
-import type { DataOptions } from './data/partition-queues.js';
+import type { DataOptions } from './data/job-queues.js';
 import { LISTENER_LIMITS } from './listener-limits.js';
 import { errorReply } from './reply.js';
 import { CommandLookup } from './server/command-lookup.js';
@@ -56,7 +56,7 @@ export class RedisServer {
   /** They stay here until their sockets have closed. */
   readonly #connections = new Set<Connection>();
   #waiting: (() => void)[] = [];
-  #turnEndMs: number | undefined;
+  #sliceEndMs: number | undefined;
   #drained: Deferred<void> | undefined;
 
   constructor(parts: RedisServerParts) {
@@ -94,7 +94,7 @@ export class RedisServer {
       metrics: new ListenerMetrics(parts.metrics, listener),
       refusal: () => (this.#drained === undefined ? parts.refusal?.() : stopping()),
       later: (run) => this.#later(run),
-      isTurnOver: () => this.#isTurnOver(),
+      isSliceOver: () => this.#isSliceOver(),
       anonymous: new Map(),
       forget: (connection) => {
         this.#connections.delete(connection);
@@ -164,14 +164,14 @@ export class RedisServer {
     return true;
   }
 
-  /** Many pipelines together could make one turn so long that it counts as a pause. */
-  #isTurnOver(): boolean {
+  /** Many pipelines together could make one pass of the event loop so long that it counts as a pause. */
+  #isSliceOver(): boolean {
     const nowMs = this.#context.listener.clock.monotonicMs();
-    if (this.#turnEndMs === undefined) {
-      this.#turnEndMs = nowMs + DATA_LIMITS.turnMs;
-      this.#later(() => (this.#turnEndMs = undefined));
+    if (this.#sliceEndMs === undefined) {
+      this.#sliceEndMs = nowMs + DATA_LIMITS.sliceMs;
+      this.#later(() => (this.#sliceEndMs = undefined));
     }
-    return nowMs > this.#turnEndMs;
+    return nowMs > this.#sliceEndMs;
   }
 
   #later(run: () => void): void {

@@ -23,18 +23,18 @@ export function additionOf(jobs: readonly Job[], isContended: boolean): Addition
   if (key === undefined) return undefined;
   let amount: bigint | undefined;
   let ttlMs: number | undefined;
-  for (const { steps, watched } of jobs) {
+  for (const { commands, watched } of jobs) {
     if (watched !== undefined && watched.length > 0) return undefined;
-    // The replies of an addition are derived in one turn.
-    if (steps.length > DATA_LIMITS.atOnce) return undefined;
-    for (const step of steps) {
-      if (!equalBytes(step.args[1]!, key)) return undefined;
-      if (step.spec.apply === increment) {
-        const one = amountOf(step.args);
+    // The replies of an addition are derived in one time slice.
+    if (commands.length > DATA_LIMITS.atOnce) return undefined;
+    for (const command of commands) {
+      if (!equalBytes(command.args[1]!, key)) return undefined;
+      if (command.spec.apply === increment) {
+        const one = amountOf(command.args);
         if (typeof one !== 'bigint' || one * (amount ?? 0n) < 0n) return undefined;
         amount = (amount ?? 0n) + one;
-      } else if (step.spec.name !== 'get') {
-        ttlMs = ttlOf(step);
+      } else if (command.spec.name !== 'get') {
+        ttlMs = ttlOf(command);
         if (ttlMs === undefined) return undefined;
       }
     }
@@ -43,7 +43,7 @@ export function additionOf(jobs: readonly Job[], isContended: boolean): Addition
   amount ??= 0n;
   if (!isCounter(amount)) return undefined;
   // The sum does not show whether the key existed, and only an increment does not care.
-  const mustExist = jobs[0]!.steps[0]?.spec.apply !== increment;
+  const mustExist = jobs[0]!.commands[0]?.spec.apply !== increment;
   const transaction: Transaction = {
     conditions: mustExist ? [{ kind: 'present', key }] : [],
     writes: [{ kind: 'add', key, amount, ttlMs, isStrict: true }],

@@ -1,16 +1,16 @@
 import { OperationWindow } from '../../env/operation-window.js';
 import { DataSession } from './data-session.js';
-import { Lane, type LaneParts } from './lane.js';
-import { PartitionQueues, type DataOptions } from './partition-queues.js';
-import { StepRunner } from './step-runner.js';
+import { JobQueues, type DataOptions } from './job-queues.js';
+import { JobRouter } from './job-router.js';
+import { WindowShare, type WindowShareParts } from './window-share.js';
 
 /** The window doubles with each round trip. A large first round would time out as a whole on a slow node. */
 const FIRST_PLACES = 8;
 
 /** Runs the commands on keys for all connections of one listener. */
 export class DataCommands {
-  readonly #queues: PartitionQueues;
-  readonly #laneParts: LaneParts;
+  readonly #queues: JobQueues;
+  readonly #shareParts: WindowShareParts;
   #sessions = 0;
 
   constructor(options: DataOptions) {
@@ -21,13 +21,13 @@ export class DataCommands {
       { operations: Infinity, bytes: Infinity },
       FIRST_PLACES,
     );
-    this.#laneParts = { clock, timeoutMs, window, pauses, progressMs: -Infinity };
-    this.#queues = new PartitionQueues(options);
+    this.#shareParts = { clock, timeoutMs, window, pauses, progressMs: -Infinity };
+    this.#queues = new JobQueues(options);
   }
 
   /** Returns the state of a new connection. It needs no closing. */
   openSession(): DataSession {
-    const runner = new StepRunner(this.#queues, ++this.#sessions, new Lane(this.#laneParts));
+    const runner = new JobRouter(this.#queues, ++this.#sessions, new WindowShare(this.#shareParts));
     return new DataSession(runner, this.#queues.options);
   }
 }

@@ -16,15 +16,15 @@ export const DATA_LIMITS = {
   replyItemBytes: 32,
   /** The jobs of one connection, above which its next command waits for them all. */
   connectionJobs: 1_024,
-  /** A command with more arguments, or a transaction with more commands, is processed in turns. */
+  /** A command with more arguments, or a transaction with more commands, is processed in time slices. */
   atOnce: 1_024,
   batchJobs: 1_024,
   /** The keys of a batch of several jobs. */
   batchKeys: 128,
   /** A batch across partitions with more keys waits for the window, and leaves busy keys to the next. */
   fewKeys: 16,
-  /** The queues that a listener has for runs that write. */
-  runs: 4,
+  /** The pipeline queues that write, in one listener. */
+  pipelineQueues: 4,
   /** What the timeout grows by for each key of a larger job across partitions. */
   keyMs: 4,
   /** The share of the listener's timeout for which a command of any size waits for missing replicas. */
@@ -33,7 +33,7 @@ export const DATA_LIMITS = {
   batchWorkBytes: 32 * MIB,
   batchMs: 50,
   /** The time after which a transaction lets other connections run. */
-  turnMs: 10,
+  sliceMs: 10,
   /** The longest wait between two batches of a contended partition. */
   backoffMs: 200,
   /** The longest that a busy queue waits for more commands. */

@@ -15,16 +15,16 @@ import {
 import { integerOf, NOT_AN_INTEGER } from './commands/arguments.js';
 import { DATA_LIMITS } from './data-limits.js';
 import { failureReply } from './failure-reply.js';
-import { distinct, stepOf, type Step, type Target } from './job.js';
-import type { Lane } from './lane.js';
-import type { DataOptions } from './partition-queues.js';
-import { replyBytes, replySizeRefusal } from './run-steps.js';
-import type { StepRunner } from './step-runner.js';
-import { Turn } from './turn.js';
+import type { DataOptions } from './job-queues.js';
+import type { JobRouter } from './job-router.js';
+import { distinct, keyCommandOf, type KeyCommand, type Target } from './job.js';
+import { replyBytes, replySizeRefusal } from './run-job.js';
+import { TimeSlice } from './time-slice.js';
 import { extendWatch, OTHER_DATABASE, type Watch } from './watch.js';
+import type { WindowShare } from './window-share.js';
 
 /** A command of the table, and where it runs. */
-export interface DataCall extends Target {
+export interface DataRequest extends Target {
   readonly spec: CommandSpec;
   /** They must not change until the reply, which inside MULTI is that of EXEC. */
   readonly args: Args;
@@ -36,7 +36,7 @@ type Done = (reply: Reply) => void;
 
 /** The commands since MULTI. */
 interface Transaction {
-  commands: (DataCall | LocalCommand)[];
+  commands: (DataRequest | LocalCommand)[];
   bytes: number;
   /** It has a command without keys, which no queue can keep in order. */
   isBarrier: boolean;
@@ -46,7 +46,7 @@ interface Transaction {
 /** A transaction at its EXEC. */
 interface Prepared extends Pick<Transaction, 'commands'> {
   readonly watch: Watch | undefined;
-  readonly steps: readonly Step[];
+  readonly keyCommands: readonly KeyCommand[];
 }
 
 const QUEUED: Reply = { kind: 'status', text: 'QUEUED' };
@@ -55,25 +55,25 @@ const NO_SCRIPTS = limitReply('ERR scripts are not available on this listener');
 
 /** Runs the commands on keys of one connection, and holds its MULTI and WATCH state. */
 export class DataSession {
-  readonly #runner: StepRunner;
+  readonly #router: JobRouter;
   readonly #options: DataOptions;
   #transaction: Transaction | undefined;
   #watch: Watch | undefined;
   /** The keys of WATCH commands that failed. A transaction must not run without their guard. */
   readonly #unguarded = new Set<string>();
 
-  constructor(runner: StepRunner, options: DataOptions) {
-    this.#runner = runner;
+  constructor(router: JobRouter, options: DataOptions) {
+    this.#router = router;
     this.#options = options;
   }
 
-  get lane(): Lane {
-    return this.#runner.lane;
+  get share(): WindowShare {
+    return this.#router.share;
   }
 
   /** Says whether more commands follow at once. Those that were run meanwhile start together. */
   setGathering(isGathering: boolean): void {
-    this.#runner.order.setGathering(isGathering);
+    this.#router.order.setGathering(isGathering);
   }
 
   /** The number of commands queued since MULTI, or undefined outside a transaction. */
@@ -85,22 +85,22 @@ export class DataSession {
   isBarrier({ name }: CommandSpec, args: Args): boolean {
     const transaction = this.#transaction;
     if (transaction === undefined)
-      return name === 'watch' || args.length > DATA_LIMITS.keys || this.#runner.isFull;
+      return name === 'watch' || args.length > DATA_LIMITS.keys || this.#router.isFull;
     if (name !== 'exec') return false;
     const isLong = transaction.commands.length > DATA_LIMITS.atOnce;
-    return transaction.isBarrier || isLong || this.#runner.isFull;
+    return transaction.isBarrier || isLong || this.#router.isFull;
   }
 
   /**
    * Runs a command, or queues it inside MULTI. Commands take effect in the order
    * of these calls. `done` is called exactly once, possibly before this returns.
    */
-  run(call: DataCall, done: Done): void {
-    const { spec, args } = call;
+  run(request: DataRequest, done: Done): void {
+    const { spec, args } = request;
     if (!hasValidArity(spec, args)) done(this.#refuseArity(spec));
-    else if (spec.group !== 'transactions') this.#runOnKeys(call, done);
-    else if (this.#transaction !== undefined) this.#controlInside(this.#transaction, call, done);
-    else if (spec.name === 'watch') void this.#startWatch(call).then(done);
+    else if (spec.group !== 'transactions') this.#runOnKeys(request, done);
+    else if (this.#transaction !== undefined) this.#controlInside(this.#transaction, request, done);
+    else if (spec.name === 'watch') void this.#startWatch(request).then(done);
     else done(this.#controlOutside(spec));
   }
 
@@ -136,20 +136,20 @@ export class DataSession {
     return error;
   }
 
-  #runOnKeys(call: DataCall, done: Done): void {
-    const { spec, access, namespace } = call;
+  #runOnKeys(request: DataRequest, done: Done): void {
+    const { spec, access, namespace } = request;
     const refusal = access.refusal(spec.isWrite ? 'write' : 'read', namespace);
     if (refusal !== undefined || this.#transaction !== undefined) {
-      done(refusal === undefined ? this.#enqueue(call) : this.#refuse(failureReply(refusal)));
+      done(refusal === undefined ? this.#enqueue(request) : this.#refuse(failureReply(refusal)));
       return;
     }
-    const step = this.#stepOf(call);
-    if (isErrorReply(step.script)) {
-      done(step.script);
+    const command = this.#keyCommandOf(request);
+    if (isErrorReply(command.script)) {
+      done(command.script);
       return;
     }
-    this.#runner.run(call, {
-      steps: [step],
+    this.#router.run(request, {
+      commands: [command],
       watched: undefined,
       done: (result) => done(Array.isArray(result) ? result[0]! : replyOf(result)),
     });
@@ -168,8 +168,8 @@ export class DataSession {
     return OK;
   }
 
-  #controlInside({ commands, isAborted }: Transaction, call: DataCall, done: Done): void {
-    const { name } = call.spec;
+  #controlInside({ commands, isAborted }: Transaction, request: DataRequest, done: Done): void {
+    const { name } = request.spec;
     if (name !== 'exec' && name !== 'discard') {
       const nested = errorReply(`ERR Command '${name}' not allowed inside a transaction`);
       done(name === 'unwatch' ? this.queue(() => OK) : this.#refuse(nested));
@@ -181,10 +181,10 @@ export class DataSession {
     if (name === 'discard') done(OK);
     else if (isAborted) done(ABORTED);
     else if (isUnguarded) done(errorReply('EXECABORT Transaction discarded because WATCH failed.'));
-    else this.#prepare(call, { commands, watch }, done);
+    else this.#prepare(request, { commands, watch }, done);
   }
 
-  async #startWatch({ spec, args, access, namespace }: DataCall): Promise<Reply> {
+  async #startWatch({ spec, args, access, namespace }: DataRequest): Promise<Reply> {
     const keys = distinct(keysOf(spec, args));
     // The set stops at one key more than can be watched. It then never empties, so EXEC fails.
     for (const key of keys)
@@ -202,7 +202,7 @@ export class DataSession {
     }
   }
 
-  #enqueue(command: DataCall | LocalCommand, localArgs: Args = []): Reply {
+  #enqueue(command: DataRequest | LocalCommand, localArgs: Args = []): Reply {
     const transaction = this.#transaction;
     if (transaction === undefined || transaction.isAborted) return QUEUED;
     const isLocal = typeof command === 'function';
@@ -218,42 +218,43 @@ export class DataSession {
     return QUEUED;
   }
 
-  /** A long transaction is a barrier, so its steps need not be ready before EXEC returns. */
-  #prepare(target: Target, queued: Omit<Prepared, 'steps'>, done: Done): void {
-    const calls = queued.commands.filter((one) => typeof one !== 'function');
-    const steps = mapped(calls, DATA_LIMITS.atOnce, (one) => this.#stepOf(one));
-    const exec = (ready: Step[]): void => this.#exec(target, { steps: ready, ...queued }, done);
-    if (calls.length <= DATA_LIMITS.atOnce) exec(allSteps(steps));
-    else void new Turn(this.#options.clock).run(steps).then(exec);
+  /** A long transaction is a barrier, so its commands need not be ready before EXEC returns. */
+  #prepare(target: Target, queued: Omit<Prepared, 'keyCommands'>, done: Done): void {
+    const requests = queued.commands.filter((one) => typeof one !== 'function');
+    const keyCommands = mapped(requests, DATA_LIMITS.atOnce, (one) => this.#keyCommandOf(one));
+    const exec = (ready: KeyCommand[]): void =>
+      this.#exec(target, { keyCommands: ready, ...queued }, done);
+    if (requests.length <= DATA_LIMITS.atOnce) exec(allSteps(keyCommands));
+    else void new TimeSlice(this.#options.clock).run(keyCommands).then(exec);
   }
 
   #exec(
     { access, namespace, staleness, abandoned }: Target,
-    { commands, watch, steps }: Prepared,
+    { commands, watch, keyCommands }: Prepared,
     done: Done,
   ): void {
     const watched = watch?.keys ?? [];
     const home = watched.length > 0 ? (watch?.namespace ?? namespace) : namespace;
-    if (home !== namespace && steps.length > 0) {
+    if (home !== namespace && keyCommands.length > 0) {
       done(OTHER_DATABASE);
       return;
     }
     const end = (result: Reply[] | ErrorReply | 'changed'): void => {
       if (!Array.isArray(result)) done(replyOf(result));
-      else if (steps.length === commands.length) done(result);
-      else void withLocalReplies(commands, result, new Turn(this.#options.clock)).then(done);
+      else if (keyCommands.length === commands.length) done(result);
+      else void withLocalReplies(commands, result, new TimeSlice(this.#options.clock)).then(done);
     };
-    if (steps.length === 0 && watched.length === 0) end([]);
+    if (keyCommands.length === 0 && watched.length === 0) end([]);
     else
-      this.#runner.run(
+      this.#router.run(
         { access, namespace: home, staleness, abandoned },
-        { steps, watched, done: end },
+        { commands: keyCommands, watched, done: end },
       );
   }
 
-  #stepOf({ spec, args }: DataCall): Step {
+  #keyCommandOf({ spec, args }: DataRequest): KeyCommand {
     const { clock, prepareScript } = this.#options;
-    if (spec.group !== 'scripting') return stepOf(spec, args, clock.wallMs());
+    if (spec.group !== 'scripting') return keyCommandOf(spec, args, clock.wallMs());
     const keys = scriptKeysOf(args);
     if (isErrorReply(keys)) return { spec, args, effect: 'update', keys: [], script: keys };
     return {
@@ -277,7 +278,7 @@ function replyOf(result: ErrorReply | 'changed'): Reply {
 async function withLocalReplies(
   commands: Transaction['commands'],
   replies: readonly Reply[],
-  turn: Turn,
+  slice: TimeSlice,
 ): Promise<Reply> {
   const all: Reply[] = [];
   let next = 0;
@@ -292,7 +293,7 @@ async function withLocalReplies(
       bytes += replyBytes(reply);
       const error = replySizeRefusal(bytes);
       refusal = error && failureReply(error);
-      if (turn.isOver()) await turn.next();
+      if (slice.isOver()) await slice.next();
     }
   }
   return all;

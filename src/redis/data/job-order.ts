@@ -2,25 +2,24 @@ import { KvError } from '../../core/errors.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { FifoQueue } from '../../stdx/fifo-queue.js';
 import { DATA_LIMITS } from './data-limits.js';
+import type { JobQueues, QueueSet } from './job-queues.js';
 import { finish, jobOf, type Job, type JobContent, type Target } from './job.js';
-import type { Lane } from './lane.js';
-import type { PartitionQueues, QueueName } from './partition-queues.js';
+import { isSameName, type QueueName } from './queue-name.js';
+import type { WindowShare } from './window-share.js';
 
-/** Where a job runs, and beside which others of its connection. */
-export interface Route extends QueueName {
-  /** Only jobs with the same value are in flight together. */
-  readonly company: string;
-  /** Consecutive jobs with the same value may form a run. Undefined if this one may not. */
-  readonly runScope: string | undefined;
+/** The queue of a job. */
+interface JobRoute {
+  readonly set: QueueSet;
+  readonly name: QueueName;
 }
 
 interface Waiting {
   readonly job: Job;
-  readonly route: Route;
+  readonly route: JobRoute;
   readonly sinceMs: number;
 }
 
-/** A run takes more steps than so few queues, one after the other. */
+/** Going through so few queues, one after the other, takes fewer decisions than one batch across partitions. */
 const FEW_QUEUES = 2;
 /** A job does not start after this share of the timeout without a success on its connection. */
 const STALLED = 0.5;
@@ -31,55 +30,60 @@ const TOO_SLOW = new KvError(
 
 /** Starts the jobs of one connection so that they take effect in their order. BATCHES.md has the argument. */
 export class JobOrder {
-  readonly #queues: PartitionQueues;
-  readonly #lane: Lane;
+  readonly #queues: JobQueues;
+  readonly #share: WindowShare;
   /** Bounded by the limits of the connection. */
   readonly #waiting = new FifoQueue<Waiting>();
   #running = 0;
-  /** That of the running jobs. A run has none. */
-  #company: string | undefined;
-  #endRun: (() => void) | undefined;
+  /** That of the job that started last, unless it is in a pipeline queue. */
+  #route: JobRoute | undefined;
+  #endPipeline: (() => void) | undefined;
   #isGathering = false;
   #isAdvancing = false;
 
-  constructor(queues: PartitionQueues, lane: Lane) {
+  constructor(queues: JobQueues, share: WindowShare) {
     this.#queues = queues;
-    this.#lane = lane;
+    this.#share = share;
   }
 
   get size(): number {
     return this.#running + this.#waiting.size;
   }
 
-  /** Keeps new jobs waiting while more follow at once, so that they can start as a run. */
+  /** Keeps new jobs waiting while more follow at once, so that they can start in a pipeline queue. */
   setGathering(isGathering: boolean): void {
     this.#isGathering = isGathering;
     if (!isGathering && this.#waiting.size > 0) this.#advance();
   }
 
-  add(target: Target, { steps, keys, watched, done }: JobContent, route: Route): void {
+  add(target: Target, { commands, keys, watched, done }: JobContent, route: JobRoute): void {
     const end: Job['done'] = (result) => {
       if (--this.#running === 0) {
-        this.#endRun?.();
-        this.#endRun = undefined;
+        this.#endPipeline?.();
+        this.#endPipeline = undefined;
       }
       done(result);
       this.#advance();
     };
-    const job = jobOf(target, { steps, keys, watched, done: end }, this.#lane);
+    const job = jobOf(target, { commands, keys, watched, done: end }, this.#share);
     if (this.#waiting.size === 0 && !this.#isGathering && this.#fits(route))
       this.#start(job, route);
     else this.#waiting.push({ job, route, sinceMs: this.#queues.options.clock.monotonicMs() });
   }
 
-  #fits({ company }: Route): boolean {
-    return this.#running === 0 || company === this.#company;
+  /** Whether a job may start beside those that are running. */
+  #fits({ set, name }: JobRoute): boolean {
+    if (this.#running === 0) return true;
+    const running = this.#route;
+    if (running?.set !== set) return false;
+    if (isSameName(running.name, name)) return true;
+    return !set.isOrdered && name.kind === 'one-partition' && running.name.kind === name.kind;
   }
 
-  #start(job: Job, route: Route): void {
+  #start(job: Job, route: JobRoute): void {
     this.#running += 1;
-    this.#company = route.company;
-    this.#queues.submit(route, job);
+    this.#route = route;
+    this.#queues.submit(route.set, route.name, job);
   }
 
   #advance(): void {
@@ -89,7 +93,7 @@ export class JobOrder {
     const waiting = this.#waiting;
     for (let next = waiting.peek(); next && this.#fits(next.route); next = waiting.peek()) {
       const isStalled = this.#isStalled(next);
-      if (!isStalled && this.#running === 0 && this.#startRun(next.route)) continue;
+      if (!isStalled && this.#running === 0 && this.#startPipeline(next.route)) continue;
       waiting.shift();
       if (isStalled) {
         this.#running += 1;
@@ -105,30 +109,32 @@ export class JobOrder {
    */
   #isStalled({ sinceMs }: Waiting): boolean {
     const { clock, timeoutMs, isDraining } = this.#queues.options;
-    const fromMs = isDraining?.() === true ? sinceMs : Math.max(sinceMs, this.#lane.progressMs);
+    const fromMs = isDraining?.() === true ? sinceMs : Math.max(sinceMs, this.#share.progressMs);
     return clock.monotonicMs() - fromMs > STALLED * timeoutMs;
   }
 
   /** Starts the waiting jobs that fit one batch, if they would otherwise need several queues. */
-  #startRun({ runScope }: Route): boolean {
-    if (runScope === undefined || this.#waiting.size <= FEW_QUEUES) return false;
+  #startPipeline({ set }: JobRoute): boolean {
+    if (!set.isOrdered || this.#waiting.size <= FEW_QUEUES) return false;
     const keys = new Set<string>();
     const jobs: Job[] = [];
-    const names: string[] = [];
+    const names: QueueName[] = [];
     for (const { job, route } of this.#waiting) {
-      if (route.runScope !== runScope) break;
+      if (route.set !== set) break;
       for (const key of job.keys) keys.add(byteText(key));
       if (keys.size > DATA_LIMITS.batchKeys) break;
-      if (route.name !== names.at(-1)) names.push(route.name);
+      const last = names.at(-1);
+      if (last === undefined || !isSameName(last, route.name)) names.push(route.name);
       jobs.push(job);
     }
-    const run = names.length > FEW_QUEUES ? this.#queues.runOf(jobs, names) : undefined;
-    if (run === undefined) return false;
+    const pipeline =
+      names.length > FEW_QUEUES ? this.#queues.pipelineFor(set, names, jobs) : undefined;
+    if (pipeline === undefined) return false;
     for (let left = jobs.length; left > 0; left--) this.#waiting.shift();
     this.#running = jobs.length;
-    this.#company = undefined;
-    this.#endRun = run.end;
-    run.start();
+    this.#route = undefined;
+    this.#endPipeline = pipeline.end;
+    pipeline.start();
     return true;
   }
 }

@@ -8,8 +8,8 @@ import { keysOf, type Args, type CommandSpec } from './command.js';
 import { expiryOf } from './commands/expiry.js';
 import { unconditionalEntryOf } from './commands/strings.js';
 import { DATA_LIMITS } from './data-limits.js';
-import type { Lane } from './lane.js';
-import type { ScriptStep } from './script-step.js';
+import type { PreparedScript } from './prepared-script.js';
+import type { WindowShare } from './window-share.js';
 
 /** Who runs a command, and in which namespace. */
 export interface Target {
@@ -22,20 +22,20 @@ export interface Target {
 }
 
 /**
- * What a step does to its keys. A `set` does not depend on what they hold, and a `delete` does only
+ * What a command does to its keys. A `set` does not depend on what they hold, and a `delete` does only
  * for its reply. An `update` may write what depends on them, so it needs serial mode.
  */
 type Effect = 'read' | 'set' | 'delete' | 'update';
 
 /** One command of a job. */
-export interface Step {
+export interface KeyCommand {
   readonly spec: CommandSpec;
   readonly args: Args;
   readonly effect: Effect;
   /** The keys that can exist. A script adds those that it uses without declaring them. */
   keys: readonly Uint8Array[];
   /** A script, or the reason why it cannot run. */
-  readonly script: ScriptStep | ErrorReply | undefined;
+  readonly script: PreparedScript | ErrorReply | undefined;
 }
 
 /** A key as WATCH saw it. */
@@ -44,15 +44,15 @@ export interface WatchedKey extends Pick<KeyState, 'found' | 'version'> {
   readonly atMs: number;
 }
 
-/** The reply of each step, a failure, the refusal of one step that ends them all, or the news that a watched key has changed. */
+/** The reply of each command, a failure, the refusal of one command that ends them all, or the news that a watched key has changed. */
 export type JobResult = Reply[] | KvError | ErrorReply | 'changed';
 
-/** Steps that apply together, or not at all. */
+/** Commands that apply together, or not at all. */
 export interface Job extends Target {
   /** The jobs of one connection keep their order. */
-  readonly connection: Lane;
-  readonly steps: readonly Step[];
-  /** The distinct keys of the steps, and the watched ones. A script may add more. */
+  readonly connection: WindowShare;
+  readonly commands: readonly KeyCommand[];
+  /** The distinct keys of the commands, and the watched ones. A script may add more. */
   keys: readonly Uint8Array[];
   /** Undefined unless the job comes from EXEC, which needs serial mode. */
   readonly watched: readonly WatchedKey[] | undefined;
@@ -67,8 +67,8 @@ export interface Job extends Target {
 
 const NEEDS_NO_VALUE = new Set(['del', 'unlink', 'exists', 'touch', 'ttl', 'pttl']);
 
-/** Returns the step of a command that is not a script. */
-export function stepOf(spec: CommandSpec, args: Args, wallMs: number): Step {
+/** Classifies a command that is not a script. */
+export function keyCommandOf(spec: CommandSpec, args: Args, wallMs: number): KeyCommand {
   const keys = keysOf(spec, args);
   const effect = effectOf({ spec, args, keys }, wallMs);
   // A command that must fail needs no key for that.
@@ -78,7 +78,7 @@ export function stepOf(spec: CommandSpec, args: Args, wallMs: number): Step {
 
 /** Returns undefined for a set that must fail. So a `set` always succeeds on a draft. */
 function effectOf(
-  { spec: { name, isWrite }, args, keys }: Pick<Step, 'spec' | 'args' | 'keys'>,
+  { spec: { name, isWrite }, args, keys }: Pick<KeyCommand, 'spec' | 'args' | 'keys'>,
   wallMs: number,
 ): Effect | undefined {
   if (!isWrite) return 'read';
@@ -91,33 +91,33 @@ function effectOf(
   return entry.expiry.kind === 'at' && entry.expiry.atMs <= wallMs ? 'delete' : 'set';
 }
 
-/** Whether a step needs more than the versions and expiries of its keys. */
-export function needsValues({ spec, effect }: Step): boolean {
+/** Whether a command needs more than the versions and expiries of its keys. */
+export function needsValues({ spec, effect }: KeyCommand): boolean {
   return effect !== 'set' && !NEEDS_NO_VALUE.has(spec.name);
 }
 
 /** Whether a job needs no read: it sets keys, and may then give them a time to live. */
-export function onlySets({ steps, watched }: Job): boolean {
+export function onlySets({ commands, watched }: Job): boolean {
   if (watched !== undefined && watched.length > 0) return false;
-  if (steps.every(({ effect }) => effect === 'set')) return true;
+  if (commands.every(({ effect }) => effect === 'set')) return true;
   const names = new Set<string>();
-  return steps.every((step) => {
-    if (step.effect !== 'set')
-      return ttlOf(step) !== undefined && names.has(byteText(step.args[1]!));
-    for (const key of step.keys) names.add(byteText(key));
+  return commands.every((command) => {
+    if (command.effect !== 'set')
+      return ttlOf(command) !== undefined && names.has(byteText(command.args[1]!));
+    for (const key of command.keys) names.add(byteText(key));
     return true;
   });
 }
 
 /** Returns the time to live of an EXPIRE or PEXPIRE without options. */
-export function ttlOf({ spec: { name }, args }: Step): number | undefined {
+export function ttlOf({ spec: { name }, args }: KeyCommand): number | undefined {
   if ((name !== 'expire' && name !== 'pexpire') || args.length > 3) return undefined;
   const expiry = expiryOf(args, { time: args[2]!, unit: name === 'expire' ? 'ex' : 'px' }, 'any');
   return !isErrorReply(expiry) && expiry.kind === 'after' ? expiry.ttlMs : undefined;
 }
 
 /** What a caller decides about a job. */
-export type JobContent = Pick<Job, 'steps' | 'keys' | 'watched' | 'done'>;
+export type JobContent = Pick<Job, 'commands' | 'keys' | 'watched' | 'done'>;
 
 /** Drops repeated keys. It stops at more keys than a job can have. */
 export function distinct(keys: readonly Uint8Array[]): readonly Uint8Array[] {
@@ -129,8 +129,8 @@ export function distinct(keys: readonly Uint8Array[]): readonly Uint8Array[] {
 
 export function jobOf(
   { access, namespace, staleness, abandoned }: Target,
-  { steps, keys, watched, done }: JobContent,
-  connection: Lane,
+  { commands, keys, watched, done }: JobContent,
+  connection: WindowShare,
 ): Job {
   connection.openJobs += 1;
   return {
@@ -139,7 +139,7 @@ export function jobOf(
     staleness,
     abandoned,
     connection,
-    steps,
+    commands,
     keys,
     watched,
     done,
@@ -149,14 +149,14 @@ export function jobOf(
   };
 }
 
-/** Whether any of the steps may write. */
-export function writes(steps: readonly Step[]): boolean {
-  return steps.some(({ effect }) => effect !== 'read');
+/** Whether any of the commands may write. */
+export function writes(commands: readonly KeyCommand[]): boolean {
+  return commands.some(({ effect }) => effect !== 'read');
 }
 
 /** Returns the refusal for a job that would write although its client may have given up on it. */
-export function staleRefusal({ steps, staleness }: Job): KvError | undefined {
-  return writes(steps) ? staleness?.() : undefined;
+export function staleRefusal({ commands, staleness }: Job): KvError | undefined {
+  return writes(commands) ? staleness?.() : undefined;
 }
 
 /** Ends a job, unless its deadline already has. */

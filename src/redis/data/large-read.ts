@@ -3,9 +3,9 @@ import { isSame } from '../../core/serial/paxos-rules.js';
 import { snapshotBytes, type KeyState, type PartitionSnapshot } from '../../core/snapshot.js';
 import { byteText } from '../../stdx/byte-text.js';
 import type { Reply } from '../reply.js';
-import { needsValues, type Job, type Step } from './job.js';
+import { needsValues, type Job, type KeyCommand } from './job.js';
 import { entryOf, KeyDraft } from './key-draft.js';
-import { replyBytes, replySizeRefusal, runCommand } from './run-steps.js';
+import { replyBytes, replySizeRefusal, runCommand } from './run-job.js';
 
 type Read = (
   keys: readonly Uint8Array[],
@@ -28,13 +28,13 @@ const KEEPS_VALUE = new Set(['get', 'mget', 'hgetall', 'hkeys', 'hvals', 'hscan'
  * into `replies`. The value is then dropped, unless another command needs it.
  */
 export async function readInParts(
-  { keys, steps }: Job,
+  { keys, commands }: Job,
   read: Read,
-  replies: Map<Step, Reply>,
+  replies: Map<KeyCommand, Reply>,
 ): Promise<PartitionSnapshot | KvError> {
-  const usersOf = stepsByKey(steps);
-  // A script may turn out to use any key.
-  const hasScript = steps.some(({ script }) => script !== undefined);
+  const usersOf = commandsByKey(commands);
+  // A script may go on to use any key.
+  const hasScript = commands.some(({ script }) => script !== undefined);
   const entries: KeyState[] = [];
   let bytes = 0;
   const first = await eachKey(
@@ -46,9 +46,9 @@ export async function readInParts(
       // A view would keep the whole part alive.
       const copy = { ...state, value: state.value && new Uint8Array(state.value) };
       const basis = { ...part, entries: new Map([[name, entryOf(copy)]]) };
-      for (const step of early ?? []) {
-        const reply = runCommand(step, new KeyDraft(basis));
-        replies.set(step, reply);
+      for (const command of early ?? []) {
+        const reply = runCommand(command, new KeyDraft(basis));
+        replies.set(command, reply);
         bytes += replyBytes(reply);
       }
       if (early === undefined) bytes += copy.value?.length ?? 0;
@@ -91,15 +91,17 @@ async function eachKey(
   }
 }
 
-function stepsByKey(steps: readonly Step[]): ReadonlyMap<string, readonly Step[]> {
-  const byKey = new Map<string, Step[]>();
-  for (const step of steps)
-    for (const key of step.keys) byKey.getOrInsert(byteText(key), []).push(step);
+function commandsByKey(
+  commands: readonly KeyCommand[],
+): ReadonlyMap<string, readonly KeyCommand[]> {
+  const byKey = new Map<string, KeyCommand[]>();
+  for (const command of commands)
+    for (const key of command.keys) byKey.getOrInsert(byteText(key), []).push(command);
   return byKey;
 }
 
 /** Of the commands on a key, returns those that need its value, or undefined if one cannot run early. */
-function earlyReaders(users: readonly Step[]): readonly Step[] | undefined {
+function earlyReaders(users: readonly KeyCommand[]): readonly KeyCommand[] | undefined {
   const readers = users.filter(needsValues);
   const upToLast = users.slice(0, users.findLastIndex(needsValues) + 1);
   const isUnwritten = upToLast.every(({ effect }) => effect === 'read');

@@ -7,8 +7,8 @@ import { hasValidArity, keysOf, type Args } from './command.js';
 import { wordOf } from './commands/arguments.js';
 import { failureReply } from './failure-reply.js';
 import type { KeyDraft } from './key-draft.js';
-import { replyBytes, replySizeRefusal } from './run-steps.js';
-import type { MissingKeys } from './script-step.js';
+import type { MissingKeys } from './prepared-script.js';
+import { replyBytes, replySizeRefusal } from './run-job.js';
 
 const WRONG_ARITY = errorReply('ERR Wrong number of args calling command from script');
 

@@ -5,15 +5,15 @@ import { errorReply, OK, type ErrorReply, type Reply } from '../reply.js';
 import { keysOf } from './command.js';
 import { DATA_LIMITS } from './data-limits.js';
 import { failureReply } from './failure-reply.js';
-import { distinct, type JobContent, type JobResult, type Step } from './job.js';
-import { replyBytes, replySizeRefusal } from './run-steps.js';
+import { distinct, type JobContent, type JobResult, type KeyCommand } from './job.js';
+import { replyBytes, replySizeRefusal } from './run-job.js';
 
 /**
  * Runs a command on several keys in `lww` mode, as a job for each partition. A command with more keys
  * than a transaction can have starts that many at a time, so it must be a barrier.
  */
 export class SplitCommand {
-  readonly #step: Step;
+  readonly #command: KeyCommand;
   readonly #start: (job: JobContent) => void;
   readonly #done: (result: Reply[] | ErrorReply) => void;
   /** The position in the arguments of the first key that has no job yet. */
@@ -27,22 +27,22 @@ export class SplitCommand {
   #bytes = 0;
 
   constructor(
-    step: Step,
+    command: KeyCommand,
     start: (job: JobContent) => void,
     done: (result: Reply[] | ErrorReply) => void,
   ) {
-    this.#step = step;
+    this.#command = command;
     this.#start = start;
     this.#done = done;
   }
 
   /** Whether the command treats each of its keys by itself. */
-  static fits({ spec, effect, keys }: Step): boolean {
+  static fits({ spec, effect, keys }: KeyCommand): boolean {
     return keys.length > 1 && spec.keys[1] < 0 && effect !== 'update';
   }
 
   run(): void {
-    const { spec, args, effect } = this.#step;
+    const { spec, args, effect } = this.#command;
     const groups = this.#takeGroups();
     this.#running = groups.length;
     for (const positions of groups) {
@@ -50,7 +50,7 @@ export class SplitCommand {
       for (const at of positions) own.push(...args.slice(at, at + spec.keys[2]));
       const keys = keysOf(spec, own);
       this.#start({
-        steps: [{ spec, args: own, effect, keys, script: undefined }],
+        commands: [{ spec, args: own, effect, keys, script: undefined }],
         keys: distinct(keys),
         watched: undefined,
         done: (result) => this.#end(positions, result),
@@ -60,7 +60,7 @@ export class SplitCommand {
 
   /** Returns the positions of the next keys, in groups that have one partition and fit a batch. */
   #takeGroups(): number[][] {
-    const { spec, args } = this.#step;
+    const { spec, args } = this.#command;
     const groups: number[][] = [];
     const filling = new Map<string, number[]>();
     for (let count = 0; count < DATA_LIMITS.keys && this.#next < args.length; count++) {
@@ -82,7 +82,7 @@ export class SplitCommand {
     if (Array.isArray(result)) this.#collect(positions, result[0]!);
     else if (result instanceof KvError && this.#error?.outcome !== 'unknown') this.#error = result;
     if (--this.#running > 0) return;
-    const { spec, args } = this.#step;
+    const { spec, args } = this.#command;
     if (this.#error !== undefined) this.#done(this.#replyTo(this.#error));
     else if (this.#next < args.length) this.run();
     else if (spec.name === 'mget') this.#done([this.#values]);
@@ -99,7 +99,7 @@ export class SplitCommand {
   }
 
   #replyTo(error: KvError): ErrorReply {
-    if (this.#step.effect === 'read' || !this.#hasSucceeded) return failureReply(error);
+    if (this.#command.effect === 'read' || !this.#hasSucceeded) return failureReply(error);
     const rest = error.outcome === 'not_applied' ? 'were not' : 'may or may not be';
     return errorReply(
       `ERR ${error.code} partly applied: some keys were written, and the others ${rest}: ${error.message}`,

@@ -43,7 +43,7 @@ export class LuaShifts {
   readonly #limitMs: number;
   readonly #context = createContext({ run: () => this.#runShift() });
   readonly #startedNs = process.hrtime.bigint();
-  /** The waiting requests of each connection, in the order of their turns. The parent bounds them. */
+  /** The waiting requests of each connection, in the order of service. The parent bounds them. */
   readonly #waiting = new Map<number, FifoQueue<LuaRequest>>();
   #servedClient = 0;
   #running: LuaRequest | undefined;
@@ -65,7 +65,7 @@ export class LuaShifts {
         if ((error as NodeJS.ErrnoException).code !== 'ERR_SCRIPT_EXECUTION_TIMEOUT') throw error;
         this.#recover();
       }
-      // Requests that arrived during a long script get their turns before the next shift.
+      // Requests that arrived during a long script are queued before the next shift.
       this.#receive(0, Infinity);
     }
   }

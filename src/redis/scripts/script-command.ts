@@ -1,24 +1,28 @@
 import { utf8Encode } from '../../stdx/bytes.js';
 import { wordOf } from '../data/commands/arguments.js';
 import { errorReply, OK, type Reply } from '../reply.js';
-import { container, type Call, type ListenerCommand } from '../server/listener-command.js';
+import {
+  container,
+  type CommandContext,
+  type ListenerCommand,
+} from '../server/listener-command.js';
 import type { Scripts } from './scripts.js';
 
 /** Builds `SCRIPT`, which manages the cache of one listener. */
 export function scriptCommand(scripts: Scripts): ListenerCommand {
-  const load = async (call: Call): Promise<Reply> => {
-    const { args, client } = call;
+  const load = async (context: CommandContext): Promise<Reply> => {
+    const { args, client } = context;
     // A new script can push others out of the cache, so this needs the same role as EVAL.
-    requireRole(call, 'read');
+    requireRole(context, 'read');
     const sha = await scripts.load(args[2]!, client.parts.session);
     return typeof sha === 'string' ? utf8Encode(sha) : sha;
   };
-  const flush = (call: Call): Reply => {
-    const { args } = call;
+  const flush = (context: CommandContext): Reply => {
+    const { args } = context;
     if (args.length > 3 || (args.length === 3 && !['sync', 'async'].includes(wordOf(args[2]!))))
       return errorReply('ERR SCRIPT FLUSH only support SYNC|ASYNC option');
     // All users share the cache, so a reader must not empty it.
-    requireRole(call, 'write');
+    requireRole(context, 'write');
     scripts.flush();
     return OK;
   };
@@ -36,7 +40,7 @@ export function scriptCommand(scripts: Scripts): ListenerCommand {
 }
 
 /** @throws KvError if the caller lacks the role in the selected database */
-function requireRole({ client, listener }: Call, action: 'read' | 'write'): void {
+function requireRole({ client, listener }: CommandContext, action: 'read' | 'write'): void {
   const refusal = client.access.refusal(action, listener.namespaces[client.database]!);
   if (refusal !== undefined) throw refusal;
 }

@@ -10,7 +10,7 @@ export const SCRIPT_LIMITS = {
   runMs: 1_000,
   /** Scripts that start within this time share a timeout, so one may run that much longer. */
   shiftMs: 20,
-  /** How long a script may wait for its turn on a thread, and the bytes of all that wait there. */
+  /** How long a script may wait for a thread, and the bytes of all that wait there. */
   waitMs: 1_500,
   waitingBytes: 128 * MIB,
   /** A thread that has work and is silent for this long is replaced. It covers a slow start. */

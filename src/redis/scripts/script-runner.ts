@@ -1,5 +1,5 @@
 import type { Change, KeyDraftBasis } from '../data/key-draft.js';
-import type { MissingKeys } from '../data/script-step.js';
+import type { MissingKeys } from '../data/prepared-script.js';
 
 /** One run of a script. */
 export interface ScriptJob {
@@ -13,7 +13,7 @@ export interface ScriptJob {
   readonly isReadOnly: boolean;
   /** At a key that was not read, it goes on as if that were missing, only to find further keys. */
   readonly looksAhead?: boolean | undefined;
-  /** Stands for the connection. Connections take turns, so a long pipeline delays only itself. */
+  /** Stands for the connection. The thread serves connections in rotation, so a long pipeline delays only itself. */
   readonly client: object;
 }
 
@@ -23,7 +23,7 @@ export interface ScriptLog {
   readonly text: string;
 }
 
-/** The limit that a script reached. `busy` means that it got no turn, and `crash` that its thread died. */
+/** The limit that a script reached. `busy` means that it got no thread in time, and `crash` that its thread died. */
 export type StopReason = 'time' | 'memory' | 'stack' | 'reply' | 'busy' | 'crash';
 
 export type ScriptOutcome =

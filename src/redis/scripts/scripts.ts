@@ -7,7 +7,7 @@ import { LruCache } from '../../stdx/lru-cache.js';
 import { formatSize } from '../../stdx/size.js';
 import type { Args } from '../data/command.js';
 import type { KeyDraftBasis } from '../data/key-draft.js';
-import type { ScriptResult, ScriptStep } from '../data/script-step.js';
+import type { ScriptResult, PreparedScript } from '../data/prepared-script.js';
 import { errorReply, isErrorReply, limitReply, type ErrorReply } from '../reply.js';
 import { SCRIPT_LIMITS } from './script-limits.js';
 import { decodeScriptReply } from './script-reply.js';
@@ -45,7 +45,7 @@ const STOPS: Readonly<Record<StopReason, string>> = {
   crash: 'ERR KV_INTERNAL not applied: the script engine failed; see the log of the listener',
 };
 
-/** The scripts of one listener: their cache, and the steps that run them. */
+/** The scripts of one listener: their cache, and the functions that run them. */
 export class Scripts {
   readonly #parts: ScriptsParts;
   readonly #cache = new LruCache<string, Cached>({
@@ -83,7 +83,7 @@ export class Scripts {
   }
 
   /** See `PrepareScript`. */
-  prepare(args: Args, client: object): ScriptStep | ErrorReply {
+  prepare(args: Args, client: object): PreparedScript | ErrorReply {
     const name = byteText(args[0]!).toLowerCase();
     const script = name.startsWith('evalsha') ? this.#find(args[1]!) : this.#add(args[1]!);
     if (isErrorReply(script)) return script;

@@ -2,7 +2,7 @@ import { formatAddress } from '../../stdx/address.js';
 import { utf8Encode } from '../../stdx/bytes.js';
 import { murmur3_x86_32 } from '../../stdx/murmur3.js';
 import { errorReply, mapReply, OK, type Reply } from '../reply.js';
-import { container, type Call, type ListenerCommand } from './listener-command.js';
+import { container, type CommandContext, type ListenerCommand } from './listener-command.js';
 import type { ListenerAddress } from './listener.js';
 
 interface Named extends ListenerAddress {
@@ -33,8 +33,10 @@ export const CLUSTER_COMMANDS: readonly ListenerCommand[] = [
     Object.entries({ slots, shards, nodes, info, myid }).map(([name, describe]) => ({
       name,
       arity: 2,
-      run: (call: Call) =>
-        PROBING_LIBRARIES.includes(call.client.libraryName) ? NO_CLUSTER : describe(shardOf(call)),
+      run: (context: CommandContext) =>
+        PROBING_LIBRARIES.includes(context.client.libraryName)
+          ? NO_CLUSTER
+          : describe(shardOf(context)),
     })),
   ),
   { name: 'readonly', arity: 1, group, flags: ['fast'], run: () => OK },
@@ -42,7 +44,7 @@ export const CLUSTER_COMMANDS: readonly ListenerCommand[] = [
 ];
 
 /** Ranks by rendezvous hashing: all listeners agree, and a failure moves only its own clients. */
-function shardOf({ client, listener }: Call): Shard {
+function shardOf({ client, listener }: CommandContext): Shard {
   const { own = addressOf(client.parts.localAddress), ready = [] } = listener.peers?.() ?? {};
   const seed = murmur3_x86_32(utf8Encode(addressOf(client.parts.address).host), 0);
   const listeners = (ready.length > 0 ? ready : [own])

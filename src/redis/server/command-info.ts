@@ -5,7 +5,7 @@ import { errorReply, type Reply } from '../reply.js';
 import {
   container,
   numberOf,
-  type Call,
+  type CommandContext,
   type Command,
   type ListenerCommand,
 } from './listener-command.js';
@@ -30,7 +30,7 @@ export function commandInfo(table: ReadonlyMap<string, Command>): ListenerComman
   const withSubcommands = (): Command[] =>
     [...table.values()].flatMap((command) => [command, ...subcommandsOf(command)]);
   const all = (): Reply => [...table.values()].map(infoOf);
-  const info = ({ args }: Call): Reply => {
+  const info = ({ args }: CommandContext): Reply => {
     if (args.length === 2) return all();
     if (args.length > 2 + NAMES_MAX)
       return errorReply(`ERR COMMAND INFO takes at most ${NAMES_MAX} names`);
@@ -38,9 +38,10 @@ export function commandInfo(table: ReadonlyMap<string, Command>): ListenerComman
     const named = args.slice(2).map((name) => byName.get(wordOf(name)));
     return named.map((command) => (command === undefined ? null : infoOf(command)));
   };
-  const list = ({ args }: Call): Reply =>
+  const list = ({ args }: CommandContext): Reply =>
     args.length > 2 ? SYNTAX_ERROR : withSubcommands().map(({ name }) => utf8Encode(name));
-  const getKeys = ({ args }: Call): Reply => keysOf(table.get(wordOf(args[2]!)), args.slice(2));
+  const getKeys = ({ args }: CommandContext): Reply =>
+    keysOf(table.get(wordOf(args[2]!)), args.slice(2));
   // DOCS is left out: after its refusal, redis-cli uses its own hints, which are complete.
   return container({ name: 'command', group: 'server', arity: -1, run: all }, [
     { name: 'count', arity: 2, run: () => table.size },

@@ -5,10 +5,16 @@ import { eachIndex, type Steps } from '../../stdx/steps.js';
 import { loginFailure, type Client } from '../client.js';
 import { arityError, type Args } from '../data/command.js';
 import { NOT_AN_INTEGER, SYNTAX_ERROR, wordOf } from '../data/commands/arguments.js';
-import { Turn } from '../data/turn.js';
+import { TimeSlice } from '../data/time-slice.js';
 import { LISTENER_LIMITS } from '../listener-limits.js';
 import { errorReply, isErrorReply, mapReply, OK, type ErrorReply, type Reply } from '../reply.js';
-import { container, numberOf, shown, type Call, type ListenerCommand } from './listener-command.js';
+import {
+  container,
+  numberOf,
+  shown,
+  type CommandContext,
+  type ListenerCommand,
+} from './listener-command.js';
 import { REDIS_VERSION } from './listener.js';
 
 const PONG: Reply = { kind: 'status', text: 'PONG' };
@@ -40,16 +46,16 @@ export const CONNECTION_COMMANDS: readonly ListenerCommand[] = [
     { name: 'setname', arity: 3, run: setName },
     { name: 'getname', arity: 2, run: ({ client: { name } }) => (name ? utf8Encode(name) : null) },
     { name: 'setinfo', arity: 4, run: setInfo },
-    { name: 'info', arity: 2, run: (call) => describe([call.client], call) },
+    { name: 'info', arity: 2, run: (context) => describe([context.client], context) },
     { name: 'list', arity: -2, run: listClients },
   ]),
 ];
 
-function ping({ args }: Call): Reply {
+function ping({ args }: CommandContext): Reply {
   return args.length > 2 ? arityError('ping') : (args[1] ?? PONG);
 }
 
-async function hello({ args, client }: Call): Promise<Reply> {
+async function hello({ args, client }: CommandContext): Promise<Reply> {
   const protocol = args.length > 1 ? numberOf(args[1]!) : client.protocol;
   if (protocol === undefined)
     return errorReply('ERR Protocol version is not an integer or out of range');
@@ -89,7 +95,7 @@ async function ensureLogin(client: Client): Promise<Reply> {
   }
 }
 
-function auth({ args, client }: Call): Reply | Promise<Reply> {
+function auth({ args, client }: CommandContext): Reply | Promise<Reply> {
   return args.length > 3 ? SYNTAX_ERROR : logIn(client, args.slice(1));
 }
 
@@ -111,12 +117,12 @@ async function logIn(client: Client, [first, second]: Args): Promise<Reply> {
   }
 }
 
-function quit({ client }: Call): Reply {
+function quit({ client }: CommandContext): Reply {
   client.isClosing = true;
   return OK;
 }
 
-function reset({ client }: Call): Reply {
+function reset({ client }: CommandContext): Reply {
   client.parts.session.reset();
   client.logOut();
   client.protocol = 2;
@@ -125,7 +131,7 @@ function reset({ client }: Call): Reply {
   return { kind: 'status', text: 'RESET' };
 }
 
-function select({ args, client }: Call): Reply {
+function select({ args, client }: CommandContext): Reply {
   const database = numberOf(args[1]!);
   if (database === undefined) return NOT_AN_INTEGER;
   if (database !== (database | 0))
@@ -137,21 +143,21 @@ function select({ args, client }: Call): Reply {
 }
 
 /** As a barrier, WAIT starts once the earlier writes are durable. A standalone server has no replicas. */
-function wait({ args }: Call): Reply {
+function wait({ args }: CommandContext): Reply {
   if (numberOf(args[1]!) === undefined) return NOT_AN_INTEGER;
   const timeoutMs = numberOf(args[2]!);
   if (timeoutMs === undefined) return errorReply('ERR timeout is not an integer or out of range');
   return timeoutMs < 0 ? errorReply('ERR timeout is negative') : 0;
 }
 
-function setName({ args, client }: Call): Reply {
+function setName({ args, client }: CommandContext): Reply {
   const name = labelOf(args[2]!);
   if (isErrorReply(name)) return name;
   client.name = name;
   return OK;
 }
 
-function setInfo({ args, client }: Call): Reply {
+function setInfo({ args, client }: CommandContext): Reply {
   const attribute = wordOf(args[2]!);
   if (attribute !== 'lib-name' && attribute !== 'lib-ver')
     return errorReply(`ERR Unrecognized option '${shown(args[2])}'`);
@@ -170,24 +176,24 @@ function labelOf(arg: Uint8Array, subject = 'Client names'): string | ErrorReply
   return errorReply(`ERR ${subject} cannot contain spaces, newlines or special characters.`);
 }
 
-function listClients(call: Call): Reply | Promise<Reply> {
-  const { args, client, listener } = call;
+function listClients(context: CommandContext): Reply | Promise<Reply> {
+  const { args, client, listener } = context;
   const own = [...listener.clients].filter(
     (other) => other.isLoggedIn && other.access.user === client.access.user,
   );
-  if (args.length === 2) return describe(own, call);
+  if (args.length === 2) return describe(own, context);
   const filter = wordOf(args[2]!);
   if (filter === 'type' && args.length === 4) {
     const type = wordOf(args[3]!);
-    if (CLIENT_TYPES.includes(type)) return describe(type === 'normal' ? own : [], call);
+    if (CLIENT_TYPES.includes(type)) return describe(type === 'normal' ? own : [], context);
     return errorReply(`ERR Unknown client type '${shown(args[3])}'`);
   }
   if (filter !== 'id' || args.length === 3) return SYNTAX_ERROR;
-  return new Turn(listener.clock).run(describeListed(own, call));
+  return new TimeSlice(listener.clock).run(describeListed(own, context));
 }
 
-function* describeListed(own: readonly Client[], call: Call): Steps<Reply> {
-  const { args } = call;
+function* describeListed(own: readonly Client[], context: CommandContext): Steps<Reply> {
+  const { args } = context;
   // A set of all the arguments could be large enough to hold the event loop while it grows.
   const unlisted = new Set(own.map(({ parts }) => parts.id));
   let invalid = 0;
@@ -199,12 +205,12 @@ function* describeListed(own: readonly Client[], call: Call): Steps<Reply> {
   if (invalid > 0) return errorReply('ERR Invalid client ID');
   return describe(
     own.filter(({ parts }) => !unlisted.has(parts.id)),
-    call,
+    context,
   );
 }
 
 /** Some libraries fail on a missing field, so those that kv has no use for are zero. */
-function describe(clients: readonly Client[], { listener }: Call): Reply {
+function describe(clients: readonly Client[], { listener }: CommandContext): Reply {
   const nowMs = listener.clock.monotonicMs();
   const secondsSince = (ms: number): number => Math.floor((nowMs - ms) / 1000);
   const lines = clients.map((client) => {

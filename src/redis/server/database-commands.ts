@@ -3,7 +3,7 @@ import { LISTENER_LIMITS } from '../listener-limits.js';
 import { errorReply, isErrorReply, type Reply } from '../reply.js';
 import { flush } from './flush-command.js';
 import { KeyPages } from './key-pages.js';
-import type { Call, ListenerCommand } from './listener-command.js';
+import type { CommandContext, ListenerCommand } from './listener-command.js';
 import { scan } from './scan-command.js';
 
 /** Covers the encoding of a key in a reply, and its array. */
@@ -20,16 +20,18 @@ export const DATABASE_COMMANDS: readonly ListenerCommand[] = [
   { name: 'keys', arity: 2, group: 'generic', run: listKeys, ...reads },
   { name: 'randomkey', arity: 1, group: 'generic', run: randomKey, ...reads },
   { name: 'dbsize', arity: 1, group: 'server', run: countKeys, ...reads },
-  { name: 'flushdb', arity: -1, run: (call) => flush(call, 'selected'), ...writes },
-  { name: 'flushall', arity: -1, run: (call) => flush(call, 'all'), ...writes },
+  { name: 'flushdb', arity: -1, run: (context) => flush(context, 'selected'), ...writes },
+  { name: 'flushall', arity: -1, run: (context) => flush(context, 'all'), ...writes },
 ];
 
-async function listKeys(call: Call): Promise<Reply> {
-  const glob = compileGlob(call.args[1]!);
+async function listKeys(context: CommandContext): Promise<Reply> {
+  const glob = compileGlob(context.args[1]!);
   if (isErrorReply(glob)) return glob;
   const keys: Uint8Array[] = [];
   let bytes = 0;
-  for await (const { entries } of (await KeyPages.open(call, 'read')).all({ prefix: glob.prefix }))
+  for await (const { entries } of (await KeyPages.open(context, 'read')).all({
+    prefix: glob.prefix,
+  }))
     for (const { key } of entries) {
       if (!glob.matches(key)) continue;
       // A copy frees the page.
@@ -41,18 +43,18 @@ async function listKeys(call: Call): Promise<Reply> {
   return keys;
 }
 
-async function randomKey(call: Call): Promise<Reply> {
-  const { random } = call.listener;
-  const pages = await KeyPages.open(call, 'read');
+async function randomKey(context: CommandContext): Promise<Reply> {
+  const { random } = context.listener;
+  const pages = await KeyPages.open(context, 'read');
   for (const fromToken of [random.nextU32(), undefined])
     for await (const { entries } of pages.all({ fromToken, pageSize: RANDOM_AMONG }))
       if (entries.length > 0) return entries[random.nextU32() % entries.length]!.key;
   return null;
 }
 
-async function countKeys(call: Call): Promise<Reply> {
-  const pages = await KeyPages.open(call, 'read');
-  const { keyCounts } = call.listener;
+async function countKeys(context: CommandContext): Promise<Reply> {
+  const pages = await KeyPages.open(context, 'read');
+  const { keyCounts } = context.listener;
   const { access, namespace } = pages.database;
   keyCounts.follow(namespace, access.idOf(namespace));
   return (await keyCounts.count(namespace, pages.all())).keys;

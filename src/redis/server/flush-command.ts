@@ -9,11 +9,11 @@ import { pause } from '../../env/pause.js';
 import { SYNTAX_ERROR, wordOf } from '../data/commands/arguments.js';
 import { failureReply } from '../data/failure-reply.js';
 import { FLUSH_MARK, markRequest } from '../data/flush-mark.js';
-import type { Release } from '../data/lane.js';
 import { execute, readRequest, transactRequest } from '../data/requests.js';
+import type { Release } from '../data/window-share.js';
 import { errorReply, OK, type Reply } from '../reply.js';
 import { KeyPages } from './key-pages.js';
-import type { Call } from './listener-command.js';
+import type { CommandContext } from './listener-command.js';
 
 const DELETES_AT_ONCE = 64;
 const PASSES_MAX = 32;
@@ -22,8 +22,8 @@ const PASSES_MAX = 32;
  * Deletes every value whose origin is before the flush, even if it has been changed or renamed since.
  * It goes key by key, because dropping the namespace would lose its grants and settings.
  */
-export async function flush(call: Call, which: 'selected' | 'all'): Promise<Reply> {
-  const { args, client, listener } = call;
+export async function flush(context: CommandContext, which: 'selected' | 'all'): Promise<Reply> {
+  const { args, client, listener } = context;
   if (args.length > 2 || (args.length === 2 && !['sync', 'async'].includes(wordOf(args[1]!))))
     return SYNTAX_ERROR;
   const others = which === 'all' ? listener.namespaces : [];
@@ -33,18 +33,20 @@ export async function flush(call: Call, which: 'selected' | 'all'): Promise<Repl
   const existing = others.filter((_, i) => modes[i] !== undefined);
   const names = new Set([listener.namespaces[client.database]!, ...existing]);
   // All roles are checked, and all times fixed, before the first delete.
-  const databases = await Promise.all([...names].map((name) => KeyPages.open(call, 'write', name)));
+  const databases = await Promise.all(
+    [...names].map((name) => KeyPages.open(context, 'write', name)),
+  );
   await Promise.all(databases.map((pages) => pages.cutMs()));
-  const stale = call.staleness();
+  const stale = context.staleness();
   if (stale !== undefined) throw stale;
   const progress: Progress = { deleted: 0, isMarked: false, error: undefined };
   try {
-    const cutsMs = await Promise.all(databases.map((pages) => begin(call, pages, progress)));
-    const late = call.staleness();
+    const cutsMs = await Promise.all(databases.map((pages) => begin(context, pages, progress)));
+    const late = context.staleness();
     if (late !== undefined) throw late;
     if (progress.isMarked) await pause(listener.clock, FLUSH_MARK.cacheMs);
     for (const [index, pages] of databases.entries())
-      await empty(call, { pages, cutMs: cutsMs[index]! }, progress);
+      await empty(context, { pages, cutMs: cutsMs[index]! }, progress);
     return OK;
   } catch (thrown) {
     const error = expected(thrown);
@@ -74,9 +76,13 @@ interface Cut {
  * Sets the mark of a database whose clocks have just been cut, so that its version is above all earlier
  * writes. Returns a second cut, which is not below the mark. @throws KvError
  */
-async function begin(call: Call, pages: KeyPages, progress: Progress): Promise<number> {
+async function begin(
+  context: CommandContext,
+  pages: KeyPages,
+  progress: Progress,
+): Promise<number> {
   if (pages.mode === 'serial') {
-    const result = await send(call, markRequest(pages.database.namespace, 'begins'));
+    const result = await send(context, markRequest(pages.database.namespace, 'begins'));
     progress.isMarked ||= !(result instanceof KvError);
     if (result instanceof KvError) throw result;
   }
@@ -87,17 +93,17 @@ async function begin(call: Call, pages: KeyPages, progress: Progress): Promise<n
  * Scans at least twice, and until a pass finds nothing old. A commit that was under way before the mark
  * can still move old content behind the first pass. In `lww` mode no command copies. @throws KvError
  */
-async function empty(call: Call, cut: Cut, progress: Progress): Promise<void> {
+async function empty(context: CommandContext, cut: Cut, progress: Progress): Promise<void> {
   const { pages, cutMs } = cut;
   const isLww = pages.mode === 'lww';
   const isOld = ({ version }: ScannedKey): boolean =>
     (isLww ? version.ms : originOf(version)) <= cutMs;
   let markedMs = -Infinity;
   const renewMark = async (): Promise<void> => {
-    const nowMs = call.listener.clock.monotonicMs();
+    const nowMs = context.listener.clock.monotonicMs();
     if (pages.mode !== 'serial' || nowMs - markedMs < FLUSH_MARK.renewMs) return;
     markedMs = nowMs;
-    await send(call, markRequest(pages.database.namespace, 'continues'));
+    await send(context, markRequest(pages.database.namespace, 'continues'));
   };
   for (let pass = 0; pass < PASSES_MAX; pass++) {
     let hasFound = false;
@@ -107,7 +113,7 @@ async function empty(call: Call, cut: Cut, progress: Progress): Promise<void> {
       hasFound ||= older.length > 0;
       while (older.length > 0) {
         const requests = older.splice(0, DELETES_AT_ONCE).map((one) => deleteOf(cut, one));
-        await Promise.all(requests.map((request) => remove(call, request, progress)));
+        await Promise.all(requests.map((request) => remove(context, request, progress)));
         if (progress.error !== undefined) throw progress.error;
       }
     }
@@ -127,9 +133,13 @@ function deleteOf({ pages, cutMs }: Cut, { key, version }: ScannedKey): ClientRe
   });
 }
 
-async function remove(call: Call, request: ClientRequest, progress: Progress): Promise<void> {
+async function remove(
+  context: CommandContext,
+  request: ClientRequest,
+  progress: Progress,
+): Promise<void> {
   const release = await new Promise<Release>((start) => {
-    call.client.parts.session.lane.add({
+    context.client.parts.session.share.add({
       requestBytes: 0,
       awaitsValue: false,
       isHeavy: false,
@@ -137,7 +147,7 @@ async function remove(call: Call, request: ClientRequest, progress: Progress): P
       start,
     });
   });
-  const result = progress.error ?? (await deleteOld(call, request));
+  const result = progress.error ?? (await deleteOld(context, request));
   release();
   if (!(result instanceof KvError)) progress.deleted += Number(result);
   else if (progress.error === undefined || result.outcome !== 'not_applied')
@@ -149,9 +159,12 @@ async function remove(call: Call, request: ClientRequest, progress: Progress): P
  * the delete's version as too old. It then gets the lowest that they accept, once a read has shown
  * that the key is still old.
  */
-async function deleteOld(call: Call, first: ClientRequest): Promise<boolean | KvError> {
+async function deleteOld(
+  context: CommandContext,
+  first: ClientRequest,
+): Promise<boolean | KvError> {
   for (let restamps = 0, request = first; ; restamps++) {
-    const result = await send(call, request);
+    const result = await send(context, request);
     if (!(result instanceof KvError)) return true;
     if (result.code === 'KV_CONDITION_FAILED') return false;
     const floor = result.supersededBy;
@@ -159,13 +172,16 @@ async function deleteOld(call: Call, first: ClientRequest): Promise<boolean | Kv
       return result;
     // Any other version is that of a later write.
     if (compareVersions(floor, highestOf(floor.ms)) !== 0) return false;
-    const read = await send(call, readRequest('exists', first.namespace, first.key));
+    const read = await send(context, readRequest('exists', first.namespace, first.key));
     if (read instanceof KvError) return read;
     if (read.version === undefined || read.version.ms > (first.version?.ms ?? 0)) return false;
     request = { ...first, version: highestOf(floor.ms + 1) };
   }
 }
 
-function send({ client, listener }: Call, request: ClientRequest): Promise<ClientResult | KvError> {
+function send(
+  { client, listener }: CommandContext,
+  request: ClientRequest,
+): Promise<ClientResult | KvError> {
   return execute(client.access, request, { remainingMs: listener.settings.timeoutMs });
 }

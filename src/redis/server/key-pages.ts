@@ -2,7 +2,7 @@ import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { decodeCursor } from '../../core/scan/scan-cursor.js';
 import type { ScanRequest, ScanResult } from '../../core/scan/scan-messages.js';
-import type { Call, Database } from './listener-command.js';
+import type { CommandContext, Database } from './listener-command.js';
 
 const NOTHING = new Uint8Array(0);
 const NO_KEYS: Page = { entries: [], cursor: '', startCursor: '', progress: 1 };
@@ -17,8 +17,8 @@ export type PageOptions = Partial<
   >
 >;
 
-type Reader = Pick<Call, 'listener'> & {
-  readonly client: Pick<Call['client'], 'access' | 'database' | 'isClosing'>;
+type Reader = Pick<CommandContext, 'listener'> & {
+  readonly client: Pick<CommandContext['client'], 'access' | 'database' | 'isClosing'>;
 };
 
 /** Reads the keys of one database, a page at a time. Each page has the whole timeout. */
@@ -26,18 +26,22 @@ export class KeyPages {
   readonly database: Database;
   /** Undefined if the namespace does not exist. */
   readonly mode: 'serial' | 'lww' | undefined;
-  readonly #call: Reader;
+  readonly #context: Reader;
 
-  private constructor(call: Reader, database: Database, mode: KeyPages['mode']) {
-    this.#call = call;
+  private constructor(context: Reader, database: Database, mode: KeyPages['mode']) {
+    this.#context = context;
     this.database = database;
     this.mode = mode;
   }
 
   /** A missing namespace has no keys. @throws KvError without the role, and in siblings mode */
-  static async open(call: Reader, action: 'read' | 'write', namespace?: string): Promise<KeyPages> {
-    const { access, database } = call.client;
-    const name = namespace ?? call.listener.namespaces[database]!;
+  static async open(
+    context: Reader,
+    action: 'read' | 'write',
+    namespace?: string,
+  ): Promise<KeyPages> {
+    const { access, database } = context.client;
+    const name = namespace ?? context.listener.namespaces[database]!;
     const refusal = access.refusal(action, name);
     if (refusal !== undefined) throw refusal;
     const mode = await access.openNamespace(name, { create: false });
@@ -46,12 +50,12 @@ export class KeyPages {
         'KV_WRONG_MODE',
         `namespace ${name} is in siblings mode, which Redis clients cannot use`,
       );
-    return new KeyPages(call, { access, namespace: name }, mode);
+    return new KeyPages(context, { access, namespace: name }, mode);
   }
 
   /** @throws KvError */
   async read(options: PageOptions): Promise<Page> {
-    const { client, listener } = this.#call;
+    const { client, listener } = this.#context;
     const { access, namespace } = this.database;
     if (client.isClosing) throw new KvError('KV_NOT_READY', 'the connection is closing');
     if (this.mode === undefined || (options.prefix?.length ?? 0) > LIMITS.keyBytes) return NO_KEYS;

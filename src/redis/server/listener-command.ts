@@ -8,7 +8,7 @@ import type { Reply } from '../reply.js';
 import type { Listener } from './listener.js';
 
 /** One use of a command that the listener answers itself. */
-export interface Call {
+export interface CommandContext {
   readonly args: Args;
   readonly client: Client;
   readonly listener: Listener;
@@ -25,7 +25,7 @@ export interface ListenerCommand extends Pick<CommandSpec, 'name' | 'arity' | 'f
   /** Their names have the form `client|id`. `run` is used only if no subcommand is given. */
   readonly subcommands?: readonly ListenerCommand[];
   /** A KvError that it throws becomes the reply. Only `no_auth` commands run without a login. */
-  readonly run: (call: Call) => Reply | Promise<Reply>;
+  readonly run: (context: CommandContext) => Reply | Promise<Reply>;
 }
 
 export type Command = CommandSpec | ListenerCommand;

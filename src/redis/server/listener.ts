@@ -12,7 +12,7 @@ export const REDIS_VERSION = '7.2.4';
 export interface RedisSettings {
   /** The namespace of database 0, and the stem of the others. */
   readonly namespace: string;
-  /** The time that a command has from its turn. */
+  /** The time that a command has from its start. */
   readonly timeoutMs: number;
   /** Keeps the order of a connection's commands only within each partition. */
   readonly isUnordered: boolean;

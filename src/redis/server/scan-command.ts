@@ -9,7 +9,7 @@ import { isHash } from '../data/stored-value.js';
 import { compileGlob, type Glob } from '../glob.js';
 import { errorReply, isErrorReply, type ErrorReply, type Reply } from '../reply.js';
 import { KeyPages, type PageOptions } from './key-pages.js';
-import { numberOf, shown, type Call } from './listener-command.js';
+import { numberOf, shown, type CommandContext } from './listener-command.js';
 
 interface ScanOptions {
   readonly glob: Glob | undefined;
@@ -32,8 +32,8 @@ const FORGOTTEN_CURSOR = errorReply(
 );
 
 /** Runs SCAN. A cursor is the next token plus one, so any listener can continue from it. */
-export async function scan(call: Call): Promise<Reply> {
-  const { args, listener } = call;
+export async function scan(context: CommandContext): Promise<Reply> {
+  const { args, listener } = context;
   const text = wordOf(args[1]!);
   const cursor = Number(text);
   if (!/^\d+$/.test(text) || !Number.isSafeInteger(cursor)) return INVALID_CURSOR;
@@ -42,7 +42,7 @@ export async function scan(call: Call): Promise<Reply> {
   const options = optionsOf(args);
   if (isErrorReply(options)) return options;
 
-  const pages = await KeyPages.open(call, 'read');
+  const pages = await KeyPages.open(context, 'read');
   const prefix = options.glob?.prefix ?? new Uint8Array(0);
   const nameOf = (id: number): string => `${id} ${pages.database.namespace} ${byteText(prefix)}`;
   const remembered = cursor < REMEMBERED ? '' : listener.cursors.get(nameOf(cursor));

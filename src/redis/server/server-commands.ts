@@ -6,7 +6,7 @@ import { compileGlob } from '../glob.js';
 import { LISTENER_LIMITS } from '../listener-limits.js';
 import { errorReply, isErrorReply, type Reply } from '../reply.js';
 import { KeyPages, type Page } from './key-pages.js';
-import { container, shown, type Call, type ListenerCommand } from './listener-command.js';
+import { container, shown, type CommandContext, type ListenerCommand } from './listener-command.js';
 import { REDIS_VERSION } from './listener.js';
 import { PUBSUB_COMMANDS } from './pubsub-commands.js';
 import { SLOWLOG_COMMAND } from './slowlog-command.js';
@@ -34,12 +34,12 @@ export const SERVER_COMMANDS: readonly ListenerCommand[] = [
   ...PUBSUB_COMMANDS,
 ];
 
-function time({ listener }: Call): Reply {
+function time({ listener }: CommandContext): Reply {
   const nowMs = listener.clock.wallMs();
   return [Math.floor(nowMs / 1000), (nowMs % 1000) * 1000].map((part) => utf8Encode(String(part)));
 }
 
-function getConfig({ args, listener }: Call): Reply {
+function getConfig({ args, listener }: CommandContext): Reply {
   if (args.length > 2 + PATTERNS_MAX)
     return errorReply(`ERR CONFIG GET takes at most ${PATTERNS_MAX} patterns`);
   const globs = args
@@ -55,12 +55,12 @@ function getConfig({ args, listener }: Call): Reply {
   return { kind: 'map', items: items.flat() };
 }
 
-async function info(call: Call): Promise<Reply> {
-  const wanted = new Set(call.args.slice(1).map(wordOf));
+async function info(context: CommandContext): Promise<Reply> {
+  const wanted = new Set(context.args.slice(1).map(wordOf));
   const wantsAll = wanted.size === 0 || EVERY_SECTION.some((word) => wanted.has(word));
   const isAsked = wanted.has('keyspace');
-  const own = sectionsOf(call);
-  const Keyspace = wantsAll || isAsked ? await keyspaceOf(call, isAsked) : {};
+  const own = sectionsOf(context);
+  const Keyspace = wantsAll || isAsked ? await keyspaceOf(context, isAsked) : {};
   const sections = Object.entries({ ...own, Keyspace })
     .filter(([title]) => wantsAll || wanted.has(title.toLowerCase()))
     .map(([title, fields]) => {
@@ -72,7 +72,7 @@ async function info(call: Call): Promise<Reply> {
 
 /** Clients send INFO when they connect, so it waits for a count only if it names this section. */
 async function keyspaceOf(
-  { client, listener }: Call,
+  { client, listener }: CommandContext,
   waits: boolean,
 ): Promise<Record<string, string>> {
   const { access, database } = client;
@@ -98,7 +98,10 @@ async function keyspaceOf(
   return lines;
 }
 
-function sectionsOf({ client, listener }: Call): Record<string, Record<string, string | number>> {
+function sectionsOf({
+  client,
+  listener,
+}: CommandContext): Record<string, Record<string, string | number>> {
   const { clock, counts, settings } = listener;
   const { localAddress } = client.parts;
   const uptimeSeconds = Math.floor((clock.monotonicMs() - listener.startedMs) / 1000);

@@ -2,7 +2,7 @@ import { rolesScopeOf, visibleTo, type SlowRequest } from '../../core/views/slow
 import { concatBytes, utf8Encode } from '../../stdx/bytes.js';
 import { arityError, type Args } from '../data/command.js';
 import { errorReply, OK, type Reply } from '../reply.js';
-import { container, numberOf, type Call, type Command } from './listener-command.js';
+import { container, numberOf, type CommandContext, type Command } from './listener-command.js';
 
 const DEFAULT_COUNT = 10;
 
@@ -25,12 +25,12 @@ export function firstKeyOf(command: Command, args: Args): Uint8Array | undefined
   return command.keys[0] > 0 ? args[command.keys[0]] : undefined;
 }
 
-function reset({ listener, client }: Call): Reply {
+function reset({ listener, client }: CommandContext): Reply {
   listener.slow?.reset(client.user);
   return OK;
 }
 
-async function getEntries({ args, listener, client }: Call): Promise<Reply> {
+async function getEntries({ args, listener, client }: CommandContext): Promise<Reply> {
   if (args.length > 3) return arityError('slowlog|get');
   const count = args[2] === undefined ? DEFAULT_COUNT : numberOf(args[2]);
   if (count === undefined || count < -1)

@@ -4,10 +4,9 @@ import { isWide } from '../../../src/core/operations.js';
 import type { CallerAccess } from '../../../src/env/caller-access.js';
 import { PauseWatch } from '../../../src/measures/pause-watch.js';
 import { NodeLogins } from '../../../src/node/login/node-logins.js';
-import type * as Batches from '../../../src/redis/data/batch.js';
-import { JobOrder } from '../../../src/redis/data/job-order.js';
+import type * as Batches from '../../../src/redis/data/job-batch.js';
+import { JobQueues } from '../../../src/redis/data/job-queues.js';
 import { writes, type Job } from '../../../src/redis/data/job.js';
-import { PartitionQueues } from '../../../src/redis/data/partition-queues.js';
 import type { ScheduledFault } from '../../../src/sim/faults/fault.js';
 import { equalBytes } from '../../../src/stdx/bytes.js';
 import { expectCaught, inMethod, named } from '../../support/sim/find-violation.js';
@@ -18,19 +17,19 @@ const planted = vi.hoisted(() => ({
   running: new Set<Job[]>(),
 }));
 
-vi.mock('../../../src/redis/data/batch.js', async (original) => {
-  const { Batch } = await original<typeof Batches>();
+vi.mock('../../../src/redis/data/job-batch.js', async (original) => {
+  const { JobBatch } = await original<typeof Batches>();
   return {
-    Batch: class extends Batch {
+    JobBatch: class extends JobBatch {
       readonly #jobs: Job[];
 
-      constructor(given: readonly Job[], options: Batches.BatchOptions) {
+      constructor(given: readonly Job[], options: Batches.JobBatchOptions) {
         const jobs = planted.mistake === 'reorders' ? given.toReversed() : [...given];
         super(jobs, options);
         this.#jobs = jobs;
       }
 
-      override async run(): Promise<Batches.BatchEnd> {
+      override async run(): Promise<Batches.JobBatchEnd> {
         planted.running.add(this.#jobs);
         return await super.run().finally(() => planted.running.delete(this.#jobs));
       }
@@ -77,22 +76,22 @@ const dropsConditions = inExecute((right) => (request, remainingMs, done) => {
   right({ ...request, conditions }, remainingMs, done);
 });
 
-const listenerOf = new WeakMap<Job, PartitionQueues>();
+const listenerOf = new WeakMap<Job, JobQueues>();
 
 /** A read joins a batch of reads that has already asked for its keys. */
 const joinsAfterRead = inMethod(
-  PartitionQueues.prototype,
+  JobQueues.prototype,
   'submit',
   (right) =>
-    function (this: PartitionQueues, scope, job) {
+    function (this: JobQueues, ...[set, name, job]) {
       listenerOf.set(job, this);
       for (const jobs of planted.running) {
         const keys = jobs.flatMap((one) => one.keys);
         const isCovered = job.keys.every((key) => keys.some((read) => equalBytes(key, read)));
-        const onlyReads = ![job, ...jobs].some(({ steps }) => writes(steps));
+        const onlyReads = ![job, ...jobs].some(({ commands }) => writes(commands));
         if (listenerOf.get(jobs[0]!) === this && isCovered && onlyReads) jobs.push(job);
       }
-      right.call(this, scope, job);
+      right.call(this, set, name, job);
     },
 );
 
@@ -129,11 +128,11 @@ const splitsWrites = inExecute((right) => (request, remainingMs, done) => {
 });
 
 const startsAtOnce = inMethod(
-  JobOrder.prototype,
-  'add',
+  JobQueues.prototype,
+  'setFor',
   (right) =>
-    function (this: JobOrder, ...[target, job, route]) {
-      right.call(this, target, job, { ...route, company: 'all', runScope: undefined });
+    function (this: JobQueues, ...owner) {
+      return { ...right.apply(this, owner), isOrdered: false };
     },
 );
 

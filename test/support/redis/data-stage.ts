@@ -8,7 +8,7 @@ import { NodeLogins } from '../../../src/node/login/node-logins.js';
 import { DATA_COMMANDS } from '../../../src/redis/data/command-table.js';
 import { DataCommands } from '../../../src/redis/data/data-commands.js';
 import type { DataSession } from '../../../src/redis/data/data-session.js';
-import type { PrepareScript } from '../../../src/redis/data/script-step.js';
+import type { PrepareScript } from '../../../src/redis/data/prepared-script.js';
 import type { Reply } from '../../../src/redis/reply.js';
 import { MetricsRecorder } from '../../../src/sim/recorders.js';
 import { assert } from '../../../src/stdx/assert.js';

@@ -7,11 +7,11 @@ import { FifoQueue } from '../../stdx/fifo-queue.js';
 /** Gives a place back, with the size of the value that was read in it, or the news that nothing ran. */
 export type Release = (valueBytes?: number | 'unused') => void;
 
-/** Work that needs a place. It may wait in several lanes, and the first with a place starts it. */
+/** Work that needs a place. It may wait in the shares of several connections, and the first with a place starts it. */
 export interface Claim {
   readonly requestBytes: number;
   readonly awaitsValue: boolean;
-  /** It works on many partitions at once, so a lane's own place is too small for it. */
+  /** It works on many partitions at once, so a connection's own place is too small for it. */
   readonly isHeavy: boolean;
   /** It continues earlier work, which later replies wait for, so it goes first. */
   readonly isResumed: boolean;
@@ -19,7 +19,7 @@ export interface Claim {
   start: ((release: Release) => void) | undefined;
 }
 
-export interface LaneParts {
+export interface WindowShareParts {
   readonly clock: Clock;
   readonly timeoutMs: number;
   readonly window: OperationWindow;
@@ -32,25 +32,25 @@ export interface LaneParts {
 const SLOW_TIMEOUTS = 6;
 
 /**
- * A connection's way into the listener's window. It has one place of its own, and asks the window
- * for one more at a time, so connections take turns. The connection's limits bound its claims.
+ * A connection's share of the listener's window. It has one place of its own, and asks the window
+ * for one more at a time, so the window serves connections in rotation. The connection's limits bound its claims.
  * A starved process gives no own places, because many connections would then all time out.
  */
-export class Lane {
+export class WindowShare {
   /** The jobs of the connection that have no reply yet. */
   openJobs = 0;
   /** When a job of the connection last failed for lack of replicas. */
   outageMs = -Infinity;
   /** When a command of the connection last succeeded. */
   #progressMs = -Infinity;
-  readonly #parts: LaneParts;
+  readonly #parts: WindowShareParts;
   readonly #resumed = new FifoQueue<Claim>();
   readonly #fresh = new FifoQueue<Claim>();
   #requested: WindowPlace | undefined;
   #isOwnFree = true;
   #isAdvancing = false;
 
-  constructor(parts: LaneParts) {
+  constructor(parts: WindowShareParts) {
     this.#parts = parts;
   }
 
@@ -120,7 +120,7 @@ export class Lane {
   readonly #granted = (): void => {
     const { window } = this.#parts;
     const place = this.#requested;
-    assert(place !== undefined, 'the lane has asked for a place');
+    assert(place !== undefined, 'the connection has asked for a place');
     this.#requested = undefined;
     this.#startNext((valueBytes) => {
       // Its quick end would widen the window.

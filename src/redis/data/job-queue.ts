@@ -14,15 +14,16 @@ import type { PauseWatch } from '../../measures/pause-watch.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { isErrorReply, OK } from '../reply.js';
-import { Batch, type BatchEnd } from './batch.js';
 import { stringReply, unconditionalEntryOf } from './commands/strings.js';
 import { DATA_LIMITS } from './data-limits.js';
 import type { FlushMarks } from './flush-mark.js';
+import { JobBatch, type JobBatchEnd } from './job-batch.js';
 import { finish, isOpen, onlySets, staleRefusal, tooManyKeys, writes, type Job } from './job.js';
-import type { Claim, Release } from './lane.js';
+import type { QueueName } from './queue-name.js';
 import { execute, readRequest, writeRequest, wrongMode } from './requests.js';
+import type { Claim, Release } from './window-share.js';
 
-/** What a queue needs. The queues of one listener differ only in `timeoutMs`, `spansPartitions` and `isWide`. */
+/** What a queue needs. The queues of one listener differ only in `kind` and `timeoutMs`. */
 export interface QueueParts {
   readonly clock: Clock;
   readonly random: Random;
@@ -30,10 +31,7 @@ export interface QueueParts {
   /** The listener's timeout. The additional time of a large job is for its work, not for an outage. */
   readonly replicaWaitMs: number;
   readonly flushMarks: FlushMarks;
-  /** Its jobs may have keys in different partitions. */
-  readonly spansPartitions: boolean;
-  /** Its batches have several partitions, and up to `batchKeys` keys. */
-  readonly isWide: boolean;
+  readonly kind: QueueName['kind'];
   readonly isDraining?: (() => boolean) | undefined;
   readonly pauses?: Pick<PauseWatch, 'isStarved'> | undefined;
   readonly batches: Counter;
@@ -74,7 +72,7 @@ const KEY_BYTES = 8 * 1024;
 const BUSY_KEYS = 8;
 
 /** Runs jobs of one identity and namespace in their order, one batch at a time. */
-export class PartitionQueue {
+export class JobQueue {
   readonly #parts: QueueParts;
   /** Called once the queue is empty. It must then take no further job. */
   readonly #onIdle: () => void;
@@ -117,11 +115,14 @@ export class PartitionQueue {
   /** Each attempt needs one place in the listener's window, from the connection of any job. */
   #claimPlace(isResumed: boolean): void {
     const jobs = this.#jobs;
-    const wideKeys = this.#parts.isWide ? Math.min(keyCountOf(jobs), DATA_LIMITS.batchKeys) : 0;
+    const keyCount =
+      this.#parts.kind === 'cross-partition'
+        ? Math.min(keyCountOf(jobs), DATA_LIMITS.batchKeys)
+        : 0;
     const claim: Claim = {
-      requestBytes: requestBytesOf(jobs) + KEY_BYTES * wideKeys,
-      isHeavy: wideKeys > DATA_LIMITS.fewKeys,
-      awaitsValue: jobs[0]!.steps[0]?.effect === 'read',
+      requestBytes: requestBytesOf(jobs) + KEY_BYTES * keyCount,
+      isHeavy: keyCount > DATA_LIMITS.fewKeys,
+      awaitsValue: jobs[0]!.commands[0]?.effect === 'read',
       isResumed,
       start: (release) => this.#run(release, isResumed),
     };
@@ -171,10 +172,10 @@ export class PartitionQueue {
   /** Says for how long jobs wait for missing replicas. Those that hold up others wait less, and only once. */
   #mayWait(jobs: readonly Job[], startMs: number): MayWait {
     return (retryMs, mayHaveApplied) => {
-      const { replicaWaitMs, spansPartitions } = this.#parts;
+      const { replicaWaitMs, kind } = this.#parts;
       // In the queue of one partition, the other jobs lack the same replicas.
       const holdsUpOthers =
-        (spansPartitions && this.#jobs.length > 1) ||
+        (kind !== 'one-partition' && this.#jobs.length > 1) ||
         jobs.some(({ connection }) => connection.openJobs > 1);
       if (mayHaveApplied || !holdsUpOthers)
         return retryMs < startMs + DATA_LIMITS.replicaWaitShare * replicaWaitMs;
@@ -287,7 +288,7 @@ export class PartitionQueue {
     const mayWait = this.#mayWait(jobs, startMs);
     const options = { clock, mode, deadlineMs, mayWait, flushMarks, isContended, turn };
     const keysBefore = keyCountOf(jobs);
-    const end = await new Batch(jobs, options).run();
+    const end = await new JobBatch(jobs, options).run();
     if (keyCountOf(jobs) > keysBefore) this.#noteDiscovery(jobs, keysBefore);
     if (end.kind === 'needs-namespace') {
       await this.#createNamespace(jobs);
@@ -350,8 +351,8 @@ export class PartitionQueue {
   }
 
   /** Acts on the end of a batch that was not refused, and returns the time until the next one. */
-  #waitAfter(end: BatchEnd, tookMs: number): number {
-    const { random, conflicts, isWide } = this.#parts;
+  #waitAfter(end: JobBatchEnd, tookMs: number): number {
+    const { random, conflicts, kind } = this.#parts;
     if (end.kind === 'withdrawn') return 0;
     if (end.kind !== 'conflict') {
       this.#conflicts = 0;
@@ -361,7 +362,7 @@ export class PartitionQueue {
     }
     conflicts.inc();
     this.#conflicts += 1;
-    if (isWide && end.key !== undefined)
+    if (kind === 'cross-partition' && end.key !== undefined)
       this.#busyKeys = [byteText(end.key), ...this.#busyKeys].slice(0, BUSY_KEYS);
     this.#askForTurn(tookMs);
     if (this.#conflicts === 1) return 0;
@@ -381,7 +382,7 @@ export class PartitionQueue {
   }
 
   /**
-   * The time of a job counts from its turn, so a long queue that moves does not time out. In an
+   * The time of a job counts from its start, so a long queue that moves does not time out. In an
    * outage it does not move, and all its jobs fail within one timeout. A draining listener extends
    * nothing, because it must answer every job before it closes the connections.
    */
@@ -394,7 +395,7 @@ export class PartitionQueue {
   }
 
   /** Fails the jobs that cause a refusal, or halves their batch to find them. Returns the time until the next batch. */
-  async #handleRefusal(end: BatchEnd & { kind: 'refused' }, startMs: number): Promise<number> {
+  async #handleRefusal(end: JobBatchEnd & { kind: 'refused' }, startMs: number): Promise<number> {
     const { error } = end;
     const jobs = end.jobs.filter(isOpen);
     if (jobs.length === 0) return 0;
@@ -402,7 +403,7 @@ export class PartitionQueue {
       this.#isModeStale = true;
       return DATA_LIMITS.backoffMs;
     }
-    const mayBePartial = error.code === 'KV_UNAVAILABLE' && this.#parts.spansPartitions;
+    const mayBePartial = error.code === 'KV_UNAVAILABLE' && this.#parts.kind !== 'one-partition';
     let failures = new Map<Job, KvError>();
     if (jobs.length === 1 || (OUTAGES.has(error.code) && !mayBePartial))
       failures = new Map(jobs.map((job) => [job, error]));
@@ -441,16 +442,16 @@ export class PartitionQueue {
 
 /** Returns the one request that runs a job, if it is a GET or an unconditional SET. */
 function directRequestOf(job: Job): ClientRequest | undefined {
-  const { steps, keys, watched, access, namespace } = job;
-  const step = steps[0];
+  const { commands, keys, watched, access, namespace } = job;
+  const command = commands[0];
   const key = keys[0];
-  if (watched !== undefined || step === undefined || steps.length > 1 || key === undefined)
+  if (watched !== undefined || command === undefined || commands.length > 1 || key === undefined)
     return undefined;
   const mode = access.modeOf(namespace);
   if (mode !== 'serial' && mode !== 'lww') return undefined;
-  if (step.spec.name === 'get') return readRequest('get', namespace, key);
-  if (step.effect !== 'set' || step.spec.name === 'mset') return undefined;
-  const entry = unconditionalEntryOf(step.args);
+  if (command.spec.name === 'get') return readRequest('get', namespace, key);
+  if (command.effect !== 'set' || command.spec.name === 'mset') return undefined;
+  const entry = unconditionalEntryOf(command.args);
   return entry === undefined || isErrorReply(entry)
     ? undefined
     : writeRequest(namespace, { key, entry });
@@ -477,8 +478,8 @@ async function lostJobs(jobs: readonly Job[], remainingMs: number): Promise<Map<
 /** Estimates what the next batch sends. */
 function requestBytesOf(jobs: readonly Job[]): number {
   let bytes = 0;
-  for (const { steps } of jobs)
-    for (const { args } of steps) for (const { length } of args) bytes += length;
+  for (const { commands } of jobs)
+    for (const { args } of commands) for (const { length } of args) bytes += length;
   return Math.min(bytes, DATA_LIMITS.transactionBytes);
 }
 
@@ -491,7 +492,7 @@ function valueIn({ found, value }: ClientResult & { kind: 'read' }): Uint8Array 
 }
 
 function mayConflict(jobs: readonly Job[]): boolean {
-  return jobs.some(({ steps }) => writes(steps)) && !jobs.every(onlySets);
+  return jobs.some(({ commands }) => writes(commands)) && !jobs.every(onlySets);
 }
 
 /**
@@ -523,9 +524,9 @@ function leadingJobs(
 
 function modeRefusal(job: Job, mode: NamespaceMode | undefined): KvError | undefined {
   if (mode === undefined || mode === 'serial') return undefined;
-  const { namespace, steps, watched } = job;
+  const { namespace, commands, watched } = job;
   if (watched !== undefined) return wrongMode('MULTI', namespace, mode);
-  for (const { spec, effect } of steps) {
+  for (const { spec, effect } of commands) {
     const name = spec.name.toUpperCase();
     if (mode === 'siblings' || effect === 'update')
       return wrongMode(

@@ -17,7 +17,7 @@ export type ScriptResult =
  * Runs a script once. It is called again after `missing-keys` and after a conflict, so it must have
  * no effect but its result. It always resolves, and in bounded time.
  */
-export type ScriptStep = (basis: KeyDraftBasis) => Promise<ScriptResult>;
+export type PreparedScript = (basis: KeyDraftBasis) => Promise<ScriptResult>;
 
 /** Looks up the script of an EVAL, EVALSHA, EVAL_RO or EVALSHA_RO whose key count is valid. */
-export type PrepareScript = (args: Args, connection: object) => ScriptStep | ErrorReply;
+export type PrepareScript = (args: Args, connection: object) => PreparedScript | ErrorReply;

@@ -7,87 +7,88 @@ import { errorReply, isErrorReply, OK, type ErrorReply, type Reply } from '../re
 import type { Apply } from './command.js';
 import { DATA_LIMITS } from './data-limits.js';
 import { failureReply } from './failure-reply.js';
-import { distinct, isOpen, type Job, type Step } from './job.js';
+import { distinct, isOpen, type Job, type KeyCommand } from './job.js';
 import type { Change, KeyDraft } from './key-draft.js';
-import type { ScriptStep } from './script-step.js';
-import { Turn } from './turn.js';
+import type { PreparedScript } from './prepared-script.js';
+import { TimeSlice } from './time-slice.js';
 
-/** The reply of each step, a limit that the job broke, or the news that a script needs more keys. */
-export type StepsResult = Reply[] | KvError | ErrorReply | 'missing-keys';
+/** The reply of each command, a limit that the job broke, or the news that a script needs more keys. */
+export type RunResult = Reply[] | KvError | ErrorReply | 'missing-keys';
 
 interface RunParts {
   readonly clock: Clock;
-  /** The replies of the steps that have run while their keys were read. */
-  readonly replies: ReadonlyMap<Step, Reply> | undefined;
+  /** The replies of the commands that have run while their keys were read. */
+  readonly replies: ReadonlyMap<KeyCommand, Reply> | undefined;
 }
 
-/** Runs the steps of a job on its own draft. Most jobs need no promise. */
-export function runSteps(
-  job: Job,
-  draft: KeyDraft,
-  parts: RunParts,
-): StepsResult | Promise<StepsResult> {
-  const step = job.steps[0];
-  if (job.watched !== undefined || step === undefined || step.script !== undefined || isWide(step))
+/** Runs the commands of a job on its own draft. Most jobs need no promise. */
+export function runJob(job: Job, draft: KeyDraft, parts: RunParts): RunResult | Promise<RunResult> {
+  const command = job.commands[0];
+  if (
+    job.watched !== undefined ||
+    command === undefined ||
+    command.script !== undefined ||
+    isLong(command)
+  )
     return runSlowly(job, draft, parts);
-  const reply = parts.replies?.get(step) ?? runCommand(step, draft);
+  const reply = parts.replies?.get(command) ?? runCommand(command, draft);
   return replySizeRefusal(replyBytes(reply)) ?? [reply];
 }
 
-/** Runs a step that is not a script. */
-export function runCommand(step: Step, draft: KeyDraft): Reply {
-  return draft.run(applyOf(step), step.args);
+/** Runs a command that is not a script. */
+export function runCommand(command: KeyCommand, draft: KeyDraft): Reply {
+  return draft.run(applyOf(command), command.args);
 }
 
-function applyOf({ spec }: Step): Apply {
+function applyOf({ spec }: KeyCommand): Apply {
   assert(spec.apply !== undefined, 'the command is a pure function');
   return spec.apply;
 }
 
-function isWide({ args }: Step): boolean {
+function isLong({ args }: KeyCommand): boolean {
   return args.length > DATA_LIMITS.atOnce;
 }
 
-async function runSlowly(job: Job, draft: KeyDraft, parts: RunParts): Promise<StepsResult> {
+async function runSlowly(job: Job, draft: KeyDraft, parts: RunParts): Promise<RunResult> {
   const replies: Reply[] = [];
   let bytes = 0;
-  const turn = new Turn(parts.clock);
-  for (const step of job.steps) {
-    const { script } = step;
+  const slice = new TimeSlice(parts.clock);
+  for (const command of job.commands) {
+    const { script } = command;
     const reply =
       typeof script === 'function'
-        ? await runScript(script, { job, step }, draft)
+        ? await runScript(script, { job, command }, draft)
         : (script ??
-          parts.replies?.get(step) ??
-          (isWide(step)
-            ? await turn.run(draft.steps(applyOf(step), step.args))
-            : runCommand(step, draft)));
+          parts.replies?.get(command) ??
+          (isLong(command)
+            ? await slice.run(draft.steps(applyOf(command), command.args))
+            : runCommand(command, draft)));
     if (reply === 'missing-keys') return reply;
     replies.push(reply);
     if (job.watched !== undefined && isErrorReply(reply) && reply.isKvLimit === true)
       return errorReply(
-        `${reply.text} (${step.spec.name.toUpperCase()} was refused, so the whole transaction wrote nothing)`,
+        `${reply.text} (${command.spec.name.toUpperCase()} was refused, so the whole transaction wrote nothing)`,
       );
     bytes += replyBytes(reply);
     const refusal = replySizeRefusal(bytes) ?? writeSizeRefusal(draft);
     if (refusal !== undefined) return refusal;
-    if (turn.isOver()) await turn.next();
+    if (slice.isOver()) await slice.next();
     if (!isOpen(job)) break;
   }
   return replies;
 }
 
 async function runScript(
-  script: ScriptStep,
-  { job, step }: { readonly job: Job; readonly step: Step },
+  script: PreparedScript,
+  { job, command }: { readonly job: Job; readonly command: KeyCommand },
   draft: KeyDraft,
 ): Promise<Reply | 'missing-keys'> {
   const result = await script({
     ...draft.basis,
-    entries: new Map(distinct(step.keys).map((key) => [byteText(key), draft.get(key)])),
+    entries: new Map(distinct(command.keys).map((key) => [byteText(key), draft.get(key)])),
   });
   if (result.kind === 'missing-keys') {
-    step.keys = distinct([...step.keys, ...result.keys]);
+    command.keys = distinct([...command.keys, ...result.keys]);
     job.keys = distinct([...job.keys, ...result.keys]);
     job.discoveries += 1;
     return result.kind;

@@ -22,7 +22,7 @@ import {
   writes,
   type Job,
   type JobResult,
-  type Step,
+  type KeyCommand,
 } from './job.js';
 import {
   entryOf,
@@ -43,10 +43,10 @@ import {
   transactRequest,
   writeRequest,
 } from './requests.js';
-import { changeBytes, replyBytes, runCommand, runSteps } from './run-steps.js';
+import { changeBytes, replyBytes, runCommand, runJob } from './run-job.js';
 
 /** How a batch ended. The jobs that it did not finish had no effect, and may run again. */
-export type BatchEnd =
+export type JobBatchEnd =
   | { readonly kind: 'read' | 'written' }
   /** Another writer has changed a key, which is named if it is known. */
   | { readonly kind: 'conflict'; readonly key?: Uint8Array | undefined }
@@ -59,7 +59,7 @@ export type BatchEnd =
   /** The engine refused the read, or the writes, of these jobs. */
   | { readonly kind: 'refused'; readonly error: KvError; readonly jobs: readonly Job[] };
 
-export interface BatchOptions {
+export interface JobBatchOptions {
   readonly clock: Clock;
   /** Undefined if the namespace does not exist. */
   readonly mode: 'serial' | 'lww' | undefined;
@@ -79,8 +79,8 @@ interface Provisional {
   readonly result: JobResult;
 }
 
-const WRITTEN: BatchEnd = { kind: 'written' };
-const WITHDRAWN: BatchEnd = { kind: 'withdrawn' };
+const WRITTEN: JobBatchEnd = { kind: 'written' };
+const WITHDRAWN: JobBatchEnd = { kind: 'withdrawn' };
 const MISSING: KeyState = {
   found: false,
   value: undefined,
@@ -98,9 +98,9 @@ const ADDITION_REFUSALS = new Set<ErrorCode>([
  * One attempt to run jobs: read their keys, run them in order, and commit on the
  * condition that the keys are unchanged. BATCHES.md has the safety argument.
  */
-export class Batch {
+export class JobBatch {
   readonly #jobs: readonly Job[];
-  readonly #options: BatchOptions;
+  readonly #options: JobBatchOptions;
   readonly #namespace: string;
   /** What was read, by `byteText`. */
   readonly #states = new Map<string, KeyState>();
@@ -114,16 +114,16 @@ export class Batch {
   #bytes = 0;
   #purgedUntilMs = 0;
   /** Set by a read in parts. */
-  #replies: Map<Step, Reply> | undefined;
+  #replies: Map<KeyCommand, Reply> | undefined;
 
   /** In `lww` mode, several jobs must all have the same key. */
-  constructor(jobs: readonly Job[], options: BatchOptions) {
+  constructor(jobs: readonly Job[], options: JobBatchOptions) {
     this.#jobs = jobs;
     this.#options = options;
     this.#namespace = jobs[0]!.namespace;
   }
 
-  async run(): Promise<BatchEnd> {
+  async run(): Promise<JobBatchEnd> {
     if (this.#options.mode === 'serial') {
       const end = (await this.#add()) ?? (await this.#commitOnGuess());
       if (end !== undefined) return end;
@@ -144,11 +144,11 @@ export class Batch {
   }
 
   /** Runs the batch as one `add`, and derives the replies from the sum. Undefined if it cannot. */
-  async #add(): Promise<BatchEnd | undefined> {
+  async #add(): Promise<JobBatchEnd | undefined> {
     const addition = additionOf(this.#jobs, this.#options.isContended);
     if (addition === undefined) return undefined;
     for (const job of this.#jobs) {
-      if (writes(job.steps)) job.state = 'committing';
+      if (writes(job.commands)) job.state = 'committing';
       this.#provisional.push({ job, result: [] });
     }
     const result = await this.#execute(transactRequest(this.#namespace, addition.transaction));
@@ -165,7 +165,7 @@ export class Batch {
     for (const job of this.#jobs)
       finish(
         job,
-        job.steps.map((step) => runCommand(step, draft)),
+        job.commands.map((command) => runCommand(command, draft)),
       );
     return WRITTEN;
   }
@@ -174,7 +174,7 @@ export class Batch {
    * Runs a single job on what this node's replica holds, which saves the read. The commit's condition
    * checks that guess, so this returns undefined if the job has nothing to commit.
    */
-  async #commitOnGuess(): Promise<BatchEnd | undefined> {
+  async #commitOnGuess(): Promise<JobBatchEnd | undefined> {
     const { clock, isContended } = this.#options;
     const job = this.#jobs[0]!;
     const key = job.keys[0];
@@ -186,7 +186,7 @@ export class Batch {
     const state = guess.entries[0]!;
     this.#entries.set(name, entryOf(state));
     const draft = new KeyDraft(this.#basisAt(guess));
-    const result = await runSteps(job, draft, { clock, replies: this.#replies });
+    const result = await runJob(job, draft, { clock, replies: this.#replies });
     if (!Array.isArray(result) || !isOpen(job) || draft.changes.size === 0) return undefined;
     this.#states.set(name, state);
     this.#accept({ job, result }, draft);
@@ -219,7 +219,7 @@ export class Batch {
     const local = { nowMs: clock.wallMs(), defaultTtlMs: undefined };
     if (mode === undefined || keys.length === 0)
       return { entries: keys.map(() => MISSING), ...local };
-    const keysOnly = !this.#jobs.some(({ steps }) => steps.some(needsValues));
+    const keysOnly = !this.#jobs.some(({ commands }) => commands.some(needsValues));
     if (mode === 'serial' && (keys.length > 1 || !this.#jobs.every(isPlainRead)))
       return await this.#readAtOnce(keys, keysOnly);
     const kind = keysOnly ? 'exists' : 'get';
@@ -267,14 +267,14 @@ export class Batch {
       const draft = new KeyDraft(basis);
       const running = this.#hasChanged(job)
         ? 'changed'
-        : runSteps(job, draft, { clock, replies: this.#replies });
+        : runJob(job, draft, { clock, replies: this.#replies });
       const result = running instanceof Promise ? await running : running;
       if (result === 'missing-keys') break;
       if (result !== 'changed' && !Array.isArray(result)) finish(job, result);
       // A job that timed out while it ran was reported as not applied.
       if (!isOpen(job)) continue;
       // A read in lww mode can miss a value, so a delete does not depend on it.
-      if (mode === 'lww' && job.steps[0]?.effect === 'delete')
+      if (mode === 'lww' && job.commands[0]?.effect === 'delete')
         for (const key of job.keys) draft.changes.set(byteText(key), { key, entry: undefined });
       if (!this.#accept({ job, result }, draft)) break;
       workBytes += draft.workBytes + (Array.isArray(result) ? replyBytes(result) : 0);
@@ -326,7 +326,7 @@ export class Batch {
   }
 
   /** Deletes the old content that was read, as the running flush would. The jobs then run again. */
-  async #flush(cutMs: number): Promise<BatchEnd> {
+  async #flush(cutMs: number): Promise<JobBatchEnd> {
     const conditions = this.#reserved ?? this.#conditions();
     const deletes = conditions
       .filter(({ key }) => originIn(this.#states.get(byteText(key))) <= cutMs)
@@ -357,7 +357,7 @@ export class Batch {
     return this.#provisional.some(({ job }) => staleRefusal(job) !== undefined);
   }
 
-  async #commit(): Promise<BatchEnd> {
+  async #commit(): Promise<JobBatchEnd> {
     if (this.#isStale()) return this.#giveUp();
     const signals = new Set<AbortSignal>();
     for (const { abandoned } of this.#writers())
@@ -380,13 +380,13 @@ export class Batch {
   }
 
   /** Leaves the jobs to their queue, which refuses the stale ones and runs the others again. */
-  #giveUp(): BatchEnd {
+  #giveUp(): JobBatchEnd {
     this.#withdraw();
     return WITHDRAWN;
   }
 
   /** Ends a batch that writes nothing. If its turn cannot be given back, that runs out by itself. */
-  async #endTurn(): Promise<BatchEnd> {
+  async #endTurn(): Promise<JobBatchEnd> {
     const { turn } = this.#options;
     const conditions = this.#reserved;
     if (turn !== undefined && conditions !== undefined) {
@@ -409,7 +409,7 @@ export class Batch {
   }
 
   /** Writes each key by itself, since `lww` mode has no transactions. */
-  async #writeEach(): Promise<BatchEnd> {
+  async #writeEach(): Promise<JobBatchEnd> {
     if (this.#isStale()) return this.#giveUp();
     const results = await Promise.all(
       [...this.#changes.values()].map((one) => this.#execute(writeRequest(this.#namespace, one))),
@@ -423,12 +423,12 @@ export class Batch {
     return { kind: 'failed' };
   }
 
-  #succeed(): BatchEnd {
+  #succeed(): JobBatchEnd {
     for (const { job, result } of this.#provisional) finish(job, result);
     return WRITTEN;
   }
 
-  #failCommit(error: KvError): BatchEnd {
+  #failCommit(error: KvError): JobBatchEnd {
     if (error.outcome === 'not_applied') {
       const writers = this.#withdraw();
       if (error.code === 'KV_CONDITION_FAILED')
@@ -466,7 +466,7 @@ function readsFirst(jobs: readonly Job[]): readonly Job[] {
   const early: Job[] = [];
   const late: Job[] = [];
   for (const job of jobs) {
-    if (writes(job.steps)) writers.add(job.connection);
+    if (writes(job.commands)) writers.add(job.connection);
     (writers.has(job.connection) ? late : early).push(job);
   }
   return [...early, ...late];
@@ -480,20 +480,20 @@ function originIn(state: KeyState | undefined): number {
 
 /** Whether a job reads and writes one key. A script would run twice if it then wrote nothing. */
 function mayGuess(job: Job): boolean {
-  const { keys, steps, watched = [] } = job;
+  const { keys, commands, watched = [] } = job;
   return (
     keys.length === 1 &&
     watched.length === 0 &&
-    writes(steps) &&
+    writes(commands) &&
     !onlySets(job) &&
-    steps.every(({ script }) => script === undefined)
+    commands.every(({ script }) => script === undefined)
   );
 }
 
 /** Whether a job needs neither the cluster's time nor the version of a tombstone. */
-function isPlainRead({ steps, watched }: Job): boolean {
+function isPlainRead({ commands, watched }: Job): boolean {
   return (
     watched === undefined &&
-    steps.every(({ spec, effect }) => effect === 'read' && !spec.name.endsWith('ttl'))
+    commands.every(({ spec, effect }) => effect === 'read' && !spec.name.endsWith('ttl'))
   );
 }

@@ -1,0 +1,81 @@
+import { KvError } from '../../core/errors.js';
+import type { ErrorReply, Reply } from '../reply.js';
+import { DATA_LIMITS } from './data-limits.js';
+import { failureReply } from './failure-reply.js';
+import { JobOrder } from './job-order.js';
+import type { JobQueues, QueueSet } from './job-queues.js';
+import { distinct, tooManyKeys, type JobContent, type Target } from './job.js';
+import { queueNameOf } from './queue-name.js';
+import { SplitCommand } from './split.js';
+import type { WindowShare } from './window-share.js';
+
+/** A command, or the commands of a transaction. */
+export interface Work extends Pick<JobContent, 'commands' | 'watched'> {
+  /** Gets the reply of each command, the error of the whole, or the news that a watched key changed. */
+  readonly done: (result: Reply[] | ErrorReply | 'changed') => void;
+}
+
+/** Where the latest job of a connection ran. */
+interface Scope {
+  readonly identity: string;
+  readonly namespace: string;
+  readonly isLww: boolean;
+  readonly set: QueueSet;
+}
+
+/** Turns the commands of one connection into jobs, and chooses their queues. */
+export class JobRouter {
+  readonly share: WindowShare;
+  readonly order: JobOrder;
+  readonly #queues: JobQueues;
+  readonly #id: number;
+  #scope: Scope | undefined;
+
+  constructor(queues: JobQueues, id: number, share: WindowShare) {
+    this.share = share;
+    this.order = new JobOrder(queues, share);
+    this.#queues = queues;
+    this.#id = id;
+  }
+
+  /** Whether split commands have made more jobs than the connection's limits allow for. */
+  get isFull(): boolean {
+    return this.order.size > DATA_LIMITS.connectionJobs;
+  }
+
+  run(target: Target, work: Work): void {
+    const { commands, watched, done } = work;
+    const { set, isLww } = this.#scopeOf(target);
+    const start = (job: JobContent): void =>
+      this.order.add(target, job, { set, name: queueNameOf(job.keys, this.#id) });
+    if (isLww && watched === undefined && SplitCommand.fits(commands[0]!)) {
+      new SplitCommand(commands[0]!, start, done).run();
+      return;
+    }
+    const end: JobContent['done'] = (result) =>
+      done(result instanceof KvError ? failureReply(result) : result);
+    const keys = keysOfWork(work);
+    if (keys === undefined) end(tooManyKeys());
+    else start({ commands, keys, watched, done: end });
+  }
+
+  #scopeOf({ access, namespace }: Target): Scope {
+    const { identity } = access;
+    const isLww = access.modeOf(namespace) === 'lww';
+    const old = this.#scope;
+    const isSame = old?.identity === identity && old.namespace === namespace;
+    if (isSame && old.isLww === isLww) return old;
+    const set = this.#queues.setFor(identity, namespace, isLww);
+    return (this.#scope = { identity, namespace, isLww, set });
+  }
+}
+
+/** Returns the distinct keys, or undefined if there are too many. One command counts its repeats too. */
+function keysOfWork({ commands, watched }: Work): readonly Uint8Array[] | undefined {
+  if (commands.some(({ keys }) => keys.length > DATA_LIMITS.keys)) return undefined;
+  if (watched === undefined) return distinct(commands[0]!.keys);
+  const all = watched.map(({ key }) => key);
+  for (const { keys } of commands) for (const key of keys) all.push(key);
+  const keys = distinct(all);
+  return keys.length > DATA_LIMITS.keys ? undefined : keys;
+}
