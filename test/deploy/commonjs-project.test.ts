@@ -39,6 +39,13 @@ test('text, signals and admin calls work', async () => {
   await kv.close();
 });
 
+test('a transaction finds the newest built-ins', async () => {
+  const kv = await connect({ namespace: 'bank' });
+  await kv.transaction(async (t) => t.put('ada', String((await t.get('bob')).found)));
+  expect((await kv.get('ada')).text()).toBe('false');
+  await kv.close();
+});
+
 test('calls work under fake timers', async () => {
   const early = await connect();
   jest.useFakeTimers({ now: 0 });
@@ -61,6 +68,7 @@ beforeAll(async () => {
   writeFileSync(join(folder, 'program.ts'), PROGRAM);
   writeFileSync(join(folder, 'kv.test.js'), JEST_TESTS);
   env = { KV_ENDPOINTS: (await startNode(stage, 'n1', ['--init'])).ready.listen };
+  await stage.command(['namespace', 'create', 'bank', '--mode', 'serial'], { env });
 });
 
 afterAll(async () => {
@@ -108,6 +116,6 @@ it.each([
     ...[consumerTool('jest/bin/jest.js'), '--runInBand', '--no-watchman'],
     ...['--cacheDirectory', join(stage.dir, 'jest'), '--config', JSON.stringify(config)],
   );
-  expect(end.stderr).toMatch(/^Tests: +3 passed, 3 total$/m);
+  expect(end.stderr).toMatch(/^Tests: +4 passed, 4 total$/m);
   expect(end.code).toBe(0);
 });
