@@ -101,9 +101,8 @@ it.each([0, 90_000])(
   async (ageMs) => {
     const cluster = await loggedCluster(3);
     const { settings } = cluster.at('n1').node.admin;
-    const unchanged = { values: {}, dryRun: false };
-    await cluster.run(settings.call({ ...unchanged, values: { 'hint-window': '10s' } }, 5_000));
-    await cluster.run(settings.call({ ...unchanged, finishesUpgrade: true }, 5_000));
+    await cluster.run(settings.call({ values: { 'hint-window': '10s' }, dryRun: false }, 5_000));
+    await cluster.run(settings.call({ values: { 'early-purge': 'on' }, dryRun: false }, 5_000));
     await cluster.scheduler.advance(60_000);
     const backups = new BackupDir(cluster);
     const put = (key: string, ttlMs?: number) =>

@@ -152,7 +152,7 @@ describe('a restore', () => {
     const { settings, namespaces } = target.at('n1').node.admin;
     const window = { values: { 'hint-window': '20s' }, dryRun: false };
     await target.run(settings.call(window, 5_000));
-    await target.run(settings.call({ values: {}, dryRun: false, finishesUpgrade: true }, 5_000));
+    await target.run(settings.call({ values: { 'early-purge': 'on' }, dryRun: false }, 5_000));
     await restore(target, { source: await backups.open() });
     await target.scheduler.advance(60_000);
     await target.run(namespaces.change({ action: 'drop', name: 'app' }, 5_000));

@@ -93,7 +93,9 @@ describe('backups taken during collection, purges, crashes and ring changes', ()
     let restored = 0;
     for (const [atMs, expected] of moments) {
       const found = await backups.content({ atMs }).then(sorted, String);
-      if (typeof found === 'string') expect(found).toContain('the nearest backups cover');
+      const isAfterBackups = atMs === Math.max(...moments.keys());
+      const advice = isAfterBackups ? 'make a backup now' : 'the nearest backups cover';
+      if (typeof found === 'string') expect(found).toContain(advice);
       else {
         expect(found).toEqual(expected);
         restored += 1;
