@@ -8,8 +8,6 @@ import type { Metrics } from '../env/metrics.js';
 import type { Random } from '../env/random.js';
 import { within } from '../env/within.js';
 import type { ThreadSampler } from '../measures/thread-sampler.js';
-import { toHex } from '../stdx/bytes.js';
-import { Deferred } from '../stdx/deferred.js';
 import { LruCache } from '../stdx/lru-cache.js';
 import {
   Connection,
@@ -57,7 +55,7 @@ export class RedisServer {
   readonly #connections = new Set<Connection>();
   #waiting: (() => void)[] = [];
   #sliceEndMs: number | undefined;
-  #drained: Deferred<void> | undefined;
+  #drained: PromiseWithResolvers<void> | undefined;
 
   constructor(parts: RedisServerParts) {
     const { settings, clock, random, release } = parts;
@@ -71,7 +69,7 @@ export class RedisServer {
       rssBytes: parts.rssBytes,
       slow: parts.slow,
       keyCounts: new KeyCounts(clock, log),
-      runId: toHex(random.bytes(20)),
+      runId: random.bytes(20).toHex(),
       startedMs: clock.monotonicMs(),
       counts: { connections: 0, rejectedConnections: 0, commands: 0, errors: 0 },
       namespaces: redisDatabases(settings.namespace),
@@ -134,7 +132,7 @@ export class RedisServer {
   /** Answers the commands that have arrived, and resolves once all connections are closed. */
   async drain(): Promise<void> {
     const { clock, settings } = this.#context.listener;
-    this.#drained ??= new Deferred();
+    this.#drained ??= Promise.withResolvers();
     this.review();
     const closed = this.#drained.promise;
     const waitFor = async (ms: number): Promise<void> => {

@@ -81,13 +81,6 @@ export function concatBytes(...parts: readonly Uint8Array[]): Uint8Array {
 /** `toString(16)` is slow, and decoding a sibling set formats the request id of each value. */
 const HEX = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, '0'));
 
-/** Two lower-case hex digits per byte. */
-export function toHex(bytes: Uint8Array): string {
-  let text = '';
-  for (const byte of bytes) text += HEX[byte]!;
-  return text;
-}
-
 /** Parses hex digits of either case. Returns `undefined` for invalid input. */
 export function fromHex(text: string): Uint8Array | undefined {
   const isValid = text.length % 2 === 0 && /^[0-9a-f]*$/i.test(text);

@@ -166,7 +166,7 @@ describe('lint rules', () => {
     ['a default export', 'no-restricted-exports', 'export default 1;\n'],
     ['a suppression', 'no-restricted-exports', '/* eslint-disable */\nexport default 1;\n'],
     ['a suppression for oxlint', 'no-warning-comments', '// oxlint-disable-next-line\n'],
-    ['a re-export', 'no-restricted-syntax', "export * from './deferred.js';\n"],
+    ['a re-export', 'no-restricted-syntax', "export * from './heap.js';\n"],
     ['an enum', 'no-restricted-syntax', 'export enum E {\n  A,\n}\n'],
     ['a namespace', 'no-restricted-syntax', 'export namespace N {\n  export const a = 1;\n}\n'],
     ['the private keyword', 'no-restricted-syntax', 'export class C {\n  private x = 1;\n}\n'],

@@ -26,7 +26,6 @@ import type { PeerAddress } from '../../env/transport.js';
 import { mapped } from '../../pacing/incremental.js';
 import { formatAddress } from '../../stdx/address.js';
 import { formatDuration } from '../../stdx/duration.js';
-import { listAt } from '../../stdx/maps.js';
 import type { Steps } from '../../stdx/steps.js';
 import { countOf, namesText } from '../../stdx/wording.js';
 import { changesText } from '../../wording/plan-text.js';
@@ -325,7 +324,7 @@ function restoreAlerts({ namespaces, members }: ClusterMetadata): AlertView[] {
   for (const namespace of namespaces) {
     const restore = unfinishedRestore(namespace);
     if (restore === undefined) continue;
-    listAt(byText, restoreText(restore, members)).push(namespace.name);
+    byText.getOrInsert(restoreText(restore, members), []).push(namespace.name);
   }
   return [...byText].map(([text, names]) => {
     const message = `the restore of ${names.join(', ')} is ${text}`;

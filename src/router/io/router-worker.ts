@@ -14,7 +14,6 @@ import { SystemRandom } from '../../server/process/system-random.js';
 import { RedisPort } from '../../server/redis/redis-port.js';
 import { guardedPorts } from '../../server/settings/server-config.js';
 import type { Inbound } from '../../server/tls/tls-inbound.js';
-import { Deferred } from '../../stdx/deferred.js';
 import type { RouterRates } from '../router-metrics.js';
 import { Router, type RouterOptions } from '../router.js';
 import { RouterServer } from './grpc/router-server.js';
@@ -62,7 +61,7 @@ export class RouterWorker {
   readonly #router: Router;
   readonly #server: RouterServer;
   readonly #redis: RedisPort | undefined;
-  readonly #firstHeartbeat = new Deferred<void>();
+  readonly #firstHeartbeat = Promise.withResolvers<void>();
   #ports: Pick<WorkerStatus, 'port' | 'redisPort'> | undefined;
 
   /** @throws KvError KV_CONFIG_INVALID if the certificate files are unusable */

@@ -9,7 +9,6 @@ import { SystemClock } from '../../host/system-clock.js';
 import { PrometheusMetrics } from '../../server/metrics/prometheus-metrics.js';
 import { reportDroppedLines } from '../../server/process/process-log.js';
 import type { LogLevel } from '../../server/settings/setting-values.js';
-import { Deferred } from '../../stdx/deferred.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import { ROUTER_LIMITS } from '../router-limits.js';
 import type { RouterConfig } from './router-settings.js';
@@ -26,7 +25,7 @@ export interface PoolEnv {
 
 interface Member {
   readonly worker: Worker;
-  readonly exited: Deferred<void>;
+  readonly exited: PromiseWithResolvers<void>;
   /** Set once it listens. */
   status?: WorkerStatus;
   /** Why it could not start. */
@@ -34,7 +33,7 @@ interface Member {
   /** Ticks since its last message. Unlike a time, a pause of this process does not raise it. */
   silentTicks: number;
   metrics: MetricValues;
-  scrape?: Deferred<void> | undefined;
+  scrape?: PromiseWithResolvers<void> | undefined;
 }
 
 /** The variable that tells a router's workers from those of a supervisor, such as pm2. */
@@ -57,7 +56,7 @@ export class WorkerPool implements Workers {
   readonly #clock: Clock;
   readonly #forkWorker: PoolEnv['fork'];
   readonly #members = new Set<Member>();
-  readonly #started = new Deferred<KvError | undefined>();
+  readonly #started = Promise.withResolvers<KvError | undefined>();
   /** This process's share of the workers' metrics. */
   readonly #own = new PrometheusMetrics();
   #config: RouterConfig;
@@ -99,7 +98,7 @@ export class WorkerPool implements Workers {
     const scrapes = [...this.#members].flatMap((member) => {
       if (member.status === undefined) return [];
       if (member.scrape === undefined) send(member, { kind: 'metrics' });
-      return (member.scrape ??= new Deferred()).promise;
+      return (member.scrape ??= Promise.withResolvers()).promise;
     });
     // A worker that does not answer in time counts with its previous values.
     await within(this.#clock, SCRAPE_MS, Promise.all(scrapes));
@@ -139,7 +138,7 @@ export class WorkerPool implements Workers {
 
   #fork(): void {
     const worker = this.#forkWorker();
-    const member: Member = { worker, exited: new Deferred(), silentTicks: 0, metrics: [] };
+    const member: Member = { worker, exited: Promise.withResolvers(), silentTicks: 0, metrics: [] };
     this.#members.add(member);
     worker.on('message', (message: FromWorker) => this.#receive(member, message));
     worker.on('error', (error) => {

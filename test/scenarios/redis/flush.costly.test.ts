@@ -5,7 +5,6 @@ import { tokenOf } from '../../../src/core/ring/token.js';
 import type { CallerAccess } from '../../../src/env/caller-access.js';
 import { readRequest } from '../../../src/redis/data/requests.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
-import { Deferred } from '../../../src/stdx/deferred.js';
 import { BootedCluster, withLittleUpkeep } from '../../support/cluster/booted-cluster.js';
 import { FeedCluster, SHOP } from '../../support/feed/feed-cluster.js';
 import { overriding } from '../../support/overriding.js';
@@ -38,7 +37,7 @@ describe.each(['serial', 'lww'] as const)('a flush in %s mode', (mode) => {
         ]);
       const listener = on('n1');
       const access = listener.openAccess();
-      const [deleting, written] = [new Deferred<void>(), new Deferred<void>()];
+      const [deleting, written] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
       const execute: CallerAccess['execute'] = (...call) => {
         if (isFlushMark(call[0].key)) return access.execute(...call);
         deleting.resolve();
@@ -84,7 +83,7 @@ describe('a flush of busy keys', () => {
     await writer.pipeline([...sets('{t}', '100 EX 900'), 'HSET {t}h old 1']);
     const listener = new MemoryListener(cluster, 'n1');
     const access = listener.openAccess();
-    const [reached, written] = [new Deferred<void>(), new Deferred<void>()];
+    const [reached, written] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
     const wait = (): Promise<void> => (reached.resolve(), written.promise);
     const delayed: Pick<CallerAccess, typeof before> = {
       execute: (request, ms, done) =>
@@ -193,7 +192,7 @@ it('a flush in lww mode goes on after the nodes refuse versions as old as its st
     await writer.pipeline(sets('a', 'old'));
   }
   const access = listener.openAccess();
-  const written = new Deferred<void>();
+  const written = Promise.withResolvers<void>();
   const execute: CallerAccess['execute'] = (...call) =>
     void written.promise.then(() => access.execute(...call));
   const flusher = listener.connect(() => overriding(access, { execute }));

@@ -6,7 +6,6 @@ import { ProgressLine } from '../../../../src/cli/data/progress-line.js';
 import type { Row } from '../../../../src/cli/data/rows.js';
 import { LiveText } from '../../../../src/cli/output/live-text.js';
 import { KvError } from '../../../../src/core/errors.js';
-import { Deferred } from '../../../../src/stdx/deferred.js';
 
 const { signal } = new AbortController();
 
@@ -16,7 +15,7 @@ async function* rows(count: number, end?: Promise<void>): AsyncGenerator<readonl
 }
 
 it('holds back later rows of a slow key, bounds the rest, and reports in order', async () => {
-  const slow = new Deferred<void>();
+  const slow = Promise.withResolvers<void>();
   const [started, reported]: [number[], number[]] = [[], []];
   const running = new Pipeline<void>({
     atOnce: 8,
@@ -46,7 +45,7 @@ it('cancels waiting rows on an outage, even while the input is idle', async () =
     }),
     report: () => Promise.resolve(),
   });
-  expect(await pipeline.run(rows(2, new Deferred<void>().promise), signal)).toBe(outage);
+  expect(await pipeline.run(rows(2, Promise.withResolvers<void>().promise), signal)).toBe(outage);
 });
 
 it('shows the rate and time left of the current run', async () => {
