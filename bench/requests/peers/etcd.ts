@@ -136,7 +136,7 @@ function fieldsAt(bytes: Uint8Array, [field, ...rest]: readonly number[]): Uint8
   const reader = new ProtoReader(bytes);
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag())
     if (tag >>> 3 === field) found.push(...fieldsAt(reader.view(), rest));
-    else reader.skip(tag);
+    else reader.skip();
   return found;
 }
 
@@ -144,7 +144,7 @@ function numberAt(bytes: Uint8Array, field: number): number {
   const reader = new ProtoReader(bytes);
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag >>> 3 === field) return reader.uint();
-    reader.skip(tag);
+    reader.skip();
   }
   return 0;
 }

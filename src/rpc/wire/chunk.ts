@@ -1,7 +1,7 @@
 import { LIMITS } from '../../core/limits.js';
 import { BadFrame } from './bad-frame.js';
 import { takeSlab } from './frame-slabs.js';
-import { ProtoReader } from './proto-reader.js';
+import { ProtoReader, type Writable } from './proto-reader.js';
 import { ProtoWriter } from './proto-writer.js';
 
 /** A piece of a frame that exceeds the message size limit. */
@@ -18,20 +18,19 @@ const CHUNKED_BYTES = LIMITS.valueBytesHard + 64 * 1024;
 /** Overhead per chunk. */
 const AROUND_BYTES = 64;
 
-/** Reads the fields of a Chunk that the reader has entered. */
+/** The field numbers of a Chunk. */
+const CHUNK = { id: 1, index: 2, last: 3, part: 4 } as const;
+
+/** Reads the Chunk at the reader's position. */
 export function readChunk(reader: ProtoReader): Chunk {
-  let id = 0;
-  let index = 0;
-  let last = false;
-  let part: Uint8Array = new Uint8Array(0);
-  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    if (tag === 8) id = reader.uint();
-    else if (tag === 16) index = reader.uint();
-    else if (tag === 24) last = reader.bool();
-    else if (tag === 34) part = reader.keptBytes();
-    else reader.skip(tag);
-  }
-  return { id, index, last, part };
+  return reader.message({ id: 0, index: 0, last: false, part: new Uint8Array(0) }, readField);
+}
+
+function readField(reader: ProtoReader, field: number, chunk: Writable<Chunk>): void {
+  if (field === CHUNK.id) chunk.id = reader.uint();
+  else if (field === CHUNK.index) chunk.index = reader.uint();
+  else if (field === CHUNK.last) chunk.last = reader.bool();
+  else if (field === CHUNK.part) chunk.part = reader.keptBytes();
 }
 
 /** Splits a frame into frames of at most `messageBytes`, each with a Chunk in `chunkField`. */
@@ -46,10 +45,10 @@ export function cutIntoChunks(
     const part = frame.subarray(from, from + step);
     const writer = new ProtoWriter(takeSlab(part.length + AROUND_BYTES));
     const start = writer.begin(chunkField);
-    writer.uint(1, id);
-    writer.uint(2, index);
-    writer.bool(3, from + step >= frame.length);
-    writer.bytes(4, part);
+    writer.uint(CHUNK.id, id);
+    writer.uint(CHUNK.index, index);
+    writer.bool(CHUNK.last, from + step >= frame.length);
+    writer.bytes(CHUNK.part, part);
     writer.end(start);
     frames.push(writer.finish());
   }
@@ -62,8 +61,8 @@ export function cutBetweenFields(frame: Uint8Array, messageBytes: number): Uint8
   const parts: Uint8Array[] = [];
   let from = 0;
   let to = 0;
-  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    reader.skip(tag);
+  while (reader.tag() !== 0) {
+    reader.skip();
     if (reader.position - from > messageBytes && to > from) {
       parts.push(frame.subarray(from, to));
       from = to;

@@ -15,7 +15,7 @@ import {
   encodeTransaction,
   withExpiry,
 } from './mode-message.js';
-import { ProtoReader } from './proto-reader.js';
+import { ProtoReader, type Writable } from './proto-reader.js';
 import type { ProtoWriter } from './proto-writer.js';
 
 /** Fields in all transactions and snapshots of a frame. Only a chunked frame has room for more. */
@@ -38,9 +38,35 @@ export interface ClientFrame {
 
 /** The field number for a Chunk in ClientFrame and ServerFrame. */
 export const SESSION_CHUNK_FIELD = 2;
+const OP_FIELD = 1;
+
+/** The field numbers of an Op. */
+const OP = {
+  id: 1,
+  kind: 2,
+  remainingMs: 3,
+  namespace: 4,
+  key: 5,
+  level: 6,
+  trace: 7,
+  value: 8,
+  ttlMs: 9,
+  version: 10,
+  context: 12,
+  transaction: 13,
+  maxStaleMs: 14,
+  etag: 15,
+  callerProof: 16,
+  callerAddress: 17,
+  expiresAtMs: 18,
+  neverExpires: 19,
+  snapshot: 20,
+  direct: 21,
+  fallback: 22,
+} as const;
 
 const KINDS = ['unspecified', 'get', 'exists', 'put', 'delete', 'transact', 'snapshot'] as const;
-const EMPTY = new Uint8Array(0);
+const EMPTY: Uint8Array = new Uint8Array(0);
 /** Maximum size of an Op's fixed fields. */
 const FIXED_BYTES = 128;
 /** Maximum size of a direct part or a fallback, with the id of a node. */
@@ -64,87 +90,58 @@ export function clientOpBytes(request: ClientRequest): number {
 /** Appends the operation to a ClientFrame. */
 export function writeClientOp(writer: ProtoWriter, op: ClientOp): void {
   const { request } = op;
-  const start = writer.begin(1);
-  writer.uint(1, op.id);
-  writer.uint(2, KINDS.indexOf(request.kind));
-  writer.uint(3, op.remainingMs);
-  writer.string(4, request.namespace);
-  if (request.kind === 'snapshot') writer.bytesAlways(20, encodeSnapshotQuery(request));
-  else if (request.kind !== 'transact') writer.bytes(5, request.key);
-  writer.string(6, request.level);
-  writer.bool(7, request.trace);
+  const start = writer.begin(OP_FIELD);
+  writer.uint(OP.id, op.id);
+  writer.uint(OP.kind, KINDS.indexOf(request.kind));
+  writer.uint(OP.remainingMs, op.remainingMs);
+  writer.string(OP.namespace, request.namespace);
+  if (request.kind === 'snapshot') writer.bytesAlways(OP.snapshot, encodeSnapshotQuery(request));
+  else if (request.kind !== 'transact') writer.bytes(OP.key, request.key);
+  writer.string(OP.level, request.level);
+  writer.bool(OP.trace, request.trace);
   if (request.kind === 'get' || request.kind === 'exists') {
-    if (request.maxStaleMs !== undefined) writer.uintAlways(14, request.maxStaleMs);
-    if (request.etag !== undefined) writer.bytesAlways(15, request.etag);
+    if (request.maxStaleMs !== undefined) writer.uintAlways(OP.maxStaleMs, request.maxStaleMs);
+    if (request.etag !== undefined) writer.bytesAlways(OP.etag, request.etag);
   }
   if (request.kind === 'put') {
-    writer.bytes(8, request.value);
-    if (request.ttlMs !== undefined) writer.uintAlways(9, request.ttlMs);
-    if (request.expiresAtMs === 'never') writer.bool(19, true);
-    else if (request.expiresAtMs !== undefined) writer.uintAlways(18, request.expiresAtMs);
+    writer.bytes(OP.value, request.value);
+    if (request.ttlMs !== undefined) writer.uintAlways(OP.ttlMs, request.ttlMs);
+    if (request.expiresAtMs === 'never') writer.bool(OP.neverExpires, true);
+    else if (request.expiresAtMs !== undefined)
+      writer.uintAlways(OP.expiresAtMs, request.expiresAtMs);
   }
   if (request.kind === 'put' || request.kind === 'delete') {
-    if (request.version !== undefined) writer.version(10, request.version);
-    if (request.context !== undefined) writer.bytesAlways(12, request.context);
+    if (request.version !== undefined) writer.version(OP.version, request.version);
+    if (request.context !== undefined) writer.bytesAlways(OP.context, request.context);
   } else if (request.kind === 'transact') {
-    if (request.version !== undefined) writer.version(10, request.version);
-    writer.bytesAlways(13, encodeTransaction(request));
+    if (request.version !== undefined) writer.version(OP.version, request.version);
+    writer.bytesAlways(OP.transaction, encodeTransaction(request));
   }
   if (request.caller !== undefined) {
-    writer.string(16, request.caller.key);
-    writer.string(17, request.caller.address);
+    writer.string(OP.callerProof, request.caller.key);
+    writer.string(OP.callerAddress, request.caller.address);
   }
-  if (request.direct !== undefined) writeDirectPart(writer, 21, request.direct);
-  if (request.fallback !== undefined) writeFallback(writer, 22, request.fallback);
+  if (request.direct !== undefined) writeDirectPart(writer, OP.direct, request.direct);
+  if (request.fallback !== undefined) writeFallback(writer, OP.fallback, request.fallback);
   writer.end(start);
 }
 
 /** Decodes a ClientFrame. @throws BadFrame if it is malformed */
 export function decodeClientFrame(bytes: Uint8Array): ClientFrame {
-  const reader = new ProtoReader(bytes);
   const budget = bytes.length > 2 * NESTED_FIELDS ? new FieldBudget(NESTED_FIELDS) : undefined;
   const ops: ClientOp[] = [];
-  let chunk: Chunk | undefined;
-  for (let tag = reader.frameTag(); tag !== 0; tag = reader.frameTag()) {
-    if (tag === 10 || tag === 18) {
-      const outer = reader.enter();
-      if (tag === 10) ops.push(readOp(reader, budget));
-      else chunk = readChunk(reader);
-      reader.leave(outer);
-    } else {
-      reader.skip(tag);
-    }
-  }
-  return { ops, chunk };
+  const empty = { ops, chunk: undefined };
+  return new ProtoReader(bytes).frame<Writable<ClientFrame>>(empty, (reader, field, frame) => {
+    if (field === OP_FIELD) ops.push(readOp(reader, budget));
+    else if (field === SESSION_CHUNK_FIELD) frame.chunk = readChunk(reader);
+  });
 }
 
 /** The raw fields of an Op. Its kind determines which apply. */
-interface OpFields {
-  id: number;
-  kind: number;
-  remainingMs: number;
-  namespace: string;
-  key: Uint8Array;
-  level: string;
-  trace: boolean;
-  value: Uint8Array;
-  ttlMs: number | undefined;
-  version: Version | undefined;
-  context: Uint8Array | undefined;
-  transaction: Uint8Array | undefined;
-  callerProof: string;
-  callerAddress: string;
-  expiresAtMs: number | undefined;
-  neverExpires: boolean;
-  snapshot: Uint8Array;
-  maxStaleMs: number | undefined;
-  etag: Uint8Array | undefined;
-  direct: DirectPart | undefined;
-  fallback: Fallback | undefined;
-}
+type OpFields = ReturnType<typeof noOpFields>;
 
-function readOp(reader: ProtoReader, budget: FieldBudget | undefined): ClientOp {
-  const fields: OpFields = {
+function noOpFields() {
+  return {
     id: 0,
     kind: 0,
     remainingMs: 0,
@@ -153,101 +150,51 @@ function readOp(reader: ProtoReader, budget: FieldBudget | undefined): ClientOp 
     level: '',
     trace: false,
     value: EMPTY,
-    ttlMs: undefined,
-    version: undefined,
-    context: undefined,
-    transaction: undefined,
+    ttlMs: undefined as number | undefined,
+    version: undefined as Version | undefined,
+    context: undefined as Uint8Array | undefined,
+    transaction: undefined as Uint8Array | undefined,
     callerProof: '',
     callerAddress: '',
-    expiresAtMs: undefined,
+    expiresAtMs: undefined as number | undefined,
     neverExpires: false,
     snapshot: EMPTY,
-    maxStaleMs: undefined,
-    etag: undefined,
-    direct: undefined,
-    fallback: undefined,
+    maxStaleMs: undefined as number | undefined,
+    etag: undefined as Uint8Array | undefined,
+    direct: undefined as DirectPart | undefined,
+    fallback: undefined as Fallback | undefined,
   };
-  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) readOpField(reader, tag, fields);
+}
+
+function readOp(reader: ProtoReader, budget: FieldBudget | undefined): ClientOp {
+  const fields = reader.message(noOpFields(), readOpField);
   const { id, remainingMs, callerProof: key, callerAddress: address } = fields;
   const claim = key === '' ? undefined : { key, address };
   return { id, remainingMs, request: requestOf(fields, budget), claim };
 }
 
-function readOpField(reader: ProtoReader, tag: number, fields: OpFields): void {
-  switch (tag) {
-    case 8:
-      fields.id = reader.uint();
-      return;
-    case 16:
-      fields.kind = reader.uint();
-      return;
-    case 24:
-      fields.remainingMs = reader.uint();
-      return;
-    case 34:
-      fields.namespace = reader.string();
-      return;
-    case 42:
-      fields.key = reader.bytes();
-      return;
-    case 50:
-      fields.level = canonicalLevel(reader.string());
-      return;
-    case 56:
-      fields.trace = reader.bool();
-      return;
-    case 66:
-      fields.value = reader.bytes();
-      return;
-    case 72:
-      fields.ttlMs = reader.uint();
-      return;
-    case 82:
-      fields.version = reader.version();
-      return;
-    case 98:
-      fields.context = reader.bytes();
-      return;
-    case 106:
-      fields.transaction = reader.bytes();
-      return;
-    case 144:
-      fields.expiresAtMs = reader.uint();
-      return;
-    case 152:
-      fields.neverExpires = reader.bool();
-      return;
-    case 162:
-      fields.snapshot = reader.bytes();
-      return;
-    case 112:
-      fields.maxStaleMs = reader.uint();
-      return;
-    default:
-      readLibraryField(reader, tag, fields);
-  }
-}
-
-function readLibraryField(reader: ProtoReader, tag: number, fields: OpFields): void {
-  switch (tag) {
-    case 170:
-      fields.direct = readDirectPart(reader);
-      return;
-    case 178:
-      fields.fallback = readFallback(reader);
-      return;
-    case 122:
-      fields.etag = reader.bytes();
-      return;
-    case 130:
-      fields.callerProof = reader.string();
-      return;
-    case 138:
-      fields.callerAddress = reader.string();
-      return;
-    default:
-      reader.skip(tag);
-  }
+function readOpField(reader: ProtoReader, field: number, fields: OpFields): void {
+  if (field === OP.id) fields.id = reader.uint();
+  else if (field === OP.kind) fields.kind = reader.uint();
+  else if (field === OP.remainingMs) fields.remainingMs = reader.uint();
+  else if (field === OP.namespace) fields.namespace = reader.string();
+  else if (field === OP.key) fields.key = reader.bytes();
+  else if (field === OP.level) fields.level = canonicalLevel(reader.string());
+  else if (field === OP.trace) fields.trace = reader.bool();
+  else if (field === OP.value) fields.value = reader.bytes();
+  else if (field === OP.ttlMs) fields.ttlMs = reader.uint();
+  else if (field === OP.version) fields.version = reader.version();
+  else if (field === OP.context) fields.context = reader.bytes();
+  else if (field === OP.transaction) fields.transaction = reader.bytes();
+  else if (field === OP.maxStaleMs) fields.maxStaleMs = reader.uint();
+  else if (field === OP.etag) fields.etag = reader.bytes();
+  else if (field === OP.callerProof) fields.callerProof = reader.string();
+  else if (field === OP.callerAddress) fields.callerAddress = reader.string();
+  else if (field === OP.expiresAtMs) fields.expiresAtMs = reader.uint();
+  else if (field === OP.neverExpires) fields.neverExpires = reader.bool();
+  else if (field === OP.snapshot) fields.snapshot = reader.bytes();
+  else if (field === OP.direct) fields.direct = readDirectPart(reader);
+  else if (field === OP.fallback) fields.fallback = readFallback(reader);
 }
 
 function hasPutFields({ value, ttlMs, expiresAtMs, neverExpires }: OpFields): boolean {

@@ -8,27 +8,30 @@ import {
 import { unreachable } from '../../stdx/unreachable.js';
 import { BadFrame, generated } from './bad-frame.js';
 import { errorFromMessage, errorToMessage } from './error-message.js';
-import { type PeerCodec } from './peer-frame.js';
+import { PEER_FRAME, type PeerCodec } from './peer-frame.js';
 
 /** The control stream codec. Its frames are small and infrequent, so it uses generated code. */
 export const controlCodec: PeerCodec<ControlRequest, ControlReply | KvError> = {
   requestBytes: (request) => (request.kind.startsWith('gossip') ? GOSSIP_LIMITS.messageBytes : 64),
   writeRequest: (writer, { id, remainingMs, request }) => {
     const message = { id, remainingMs, body: requestBody(request) };
-    writer.bytesAlways(3, RequestMessage.encode(message).finish());
+    writer.bytesAlways(PEER_FRAME.request, RequestMessage.encode(message).finish());
   },
   replyBytes: (reply) =>
     reply instanceof KvError || reply.kind === 'gossip-deltas' ? GOSSIP_LIMITS.messageBytes : 64,
   writeReply: (writer, { id, reply }) => {
-    writer.bytesAlways(4, ReplyMessage.encode({ id, body: replyBody(reply) }).finish());
+    writer.bytesAlways(
+      PEER_FRAME.reply,
+      ReplyMessage.encode({ id, body: replyBody(reply) }).finish(),
+    );
   },
   readRequest: (reader) => {
-    const message = generated(reader.rest(), (part) => RequestMessage.decode(part));
+    const message = generated(reader.view(), (part) => RequestMessage.decode(part));
     const { id, remainingMs } = message;
     return { id, remainingMs, request: requestOf(message.body) };
   },
   readReply: (reader) => {
-    const message = generated(reader.rest(), (part) => ReplyMessage.decode(part));
+    const message = generated(reader.view(), (part) => ReplyMessage.decode(part));
     return { id: message.id, reply: replyOf(message.body) };
   },
 };

@@ -3,7 +3,7 @@ import type { DataReply, RecordDigest } from '../../core/messages.js';
 import type { Stamp, Version } from '../../core/version/version.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import { BadFrame } from './bad-frame.js';
-import type { NumberedReply } from './peer-frame.js';
+import { PEER_FRAME, type NumberedReply } from './peer-frame.js';
 import type { ProtoReader } from './proto-reader.js';
 import type { ProtoWriter } from './proto-writer.js';
 import { decodeReplyBody, encodeReplyBody, maxReplyBodyBytes } from './serial-message.js';
@@ -20,6 +20,25 @@ const KINDS = [
   'serial',
 ] as const;
 
+/** The field numbers of a DataReply. */
+const REPLY = {
+  id: 1,
+  kind: 2,
+  stamp: 3,
+  version: 4,
+  record: 5,
+  checksum: 6,
+  tombstone: 7,
+  sizeBytes: 8,
+  epoch: 9,
+  code: 10,
+  message: 11,
+  expiresAtMs: 12,
+  expiredMs: 13,
+  isNew: 14,
+  isRecovering: 15,
+} as const;
+
 /** Maximum size of a DataReply's fixed fields. */
 const FIXED_BYTES = 96;
 
@@ -32,35 +51,35 @@ export function dataReplyBytes(reply: DataReply): number {
 
 /** Appends the reply to a DataFrame. */
 export function writeDataReply(writer: ProtoWriter, { id, reply }: NumberedReply<DataReply>): void {
-  const start = writer.begin(4);
-  writer.uint(1, id);
-  writer.uint(2, KINDS.indexOf(reply.kind));
-  if ('stamp' in reply) writer.stamp(3, reply.stamp);
+  const start = writer.begin(PEER_FRAME.reply);
+  writer.uint(REPLY.id, id);
+  writer.uint(REPLY.kind, KINDS.indexOf(reply.kind));
+  if ('stamp' in reply) writer.stamp(REPLY.stamp, reply.stamp);
   switch (reply.kind) {
     case 'superseded':
-      writer.version(4, reply.version);
+      writer.version(REPLY.version, reply.version);
       break;
     case 'value':
-      if (reply.record !== undefined) writer.bytesAlways(5, reply.record);
-      if (reply.expiredMs !== undefined) writer.uintAlways(13, reply.expiredMs);
+      if (reply.record !== undefined) writer.bytesAlways(REPLY.record, reply.record);
+      if (reply.expiredMs !== undefined) writer.uintAlways(REPLY.expiredMs, reply.expiredMs);
       break;
     case 'digest':
       if (reply.digest !== undefined) writeDigest(writer, reply.digest);
-      if (reply.expiredMs !== undefined) writer.uintAlways(13, reply.expiredMs);
+      if (reply.expiredMs !== undefined) writer.uintAlways(REPLY.expiredMs, reply.expiredMs);
       break;
     case 'serial':
-      writer.bytes(5, encodeReplyBody(reply.body));
+      writer.bytes(REPLY.record, encodeReplyBody(reply.body));
       break;
     case 'fenced':
-      writer.uint(9, reply.epoch);
+      writer.uint(REPLY.epoch, reply.epoch);
       break;
     case 'failed':
-      writer.string(10, reply.code);
-      writer.string(11, reply.message);
+      writer.string(REPLY.code, reply.code);
+      writer.string(REPLY.message, reply.message);
       break;
     case 'written':
-      writer.bool(14, reply.isNew === true);
-      writer.bool(15, reply.isRecovering === true);
+      writer.bool(REPLY.isNew, reply.isNew === true);
+      writer.bool(REPLY.isRecovering, reply.isRecovering === true);
       break;
     case 'corrupt':
       break;
@@ -71,104 +90,58 @@ export function writeDataReply(writer: ProtoWriter, { id, reply }: NumberedReply
 }
 
 function writeDigest(writer: ProtoWriter, digest: RecordDigest): void {
-  writer.version(4, digest.version);
-  writer.fixed32(6, digest.checksum);
-  writer.bool(7, digest.tombstone);
-  writer.uint(8, digest.sizeBytes);
-  if (digest.expiresAtMs !== undefined) writer.uintAlways(12, digest.expiresAtMs);
+  writer.version(REPLY.version, digest.version);
+  writer.fixed32(REPLY.checksum, digest.checksum);
+  writer.bool(REPLY.tombstone, digest.tombstone);
+  writer.uint(REPLY.sizeBytes, digest.sizeBytes);
+  if (digest.expiresAtMs !== undefined) writer.uintAlways(REPLY.expiresAtMs, digest.expiresAtMs);
 }
 
-/** Reads the DataReply that the reader has entered. @throws BadFrame if it is malformed */
+/** Reads the DataReply at the reader's position. @throws BadFrame if it is malformed */
 export function readDataReply(reader: ProtoReader): NumberedReply<DataReply> {
-  const fields: ReplyFields = {
+  const fields = reader.message(noReplyFields(), readField);
+  return { id: fields.id, reply: replyOf(fields) };
+}
+
+type ReplyFields = ReturnType<typeof noReplyFields>;
+
+function noReplyFields() {
+  return {
     id: 0,
     kind: 0,
-    stamp: undefined,
-    version: undefined,
-    record: undefined,
+    stamp: undefined as Stamp | undefined,
+    version: undefined as Version | undefined,
+    record: undefined as Uint8Array | undefined,
     checksum: 0,
     tombstone: false,
     sizeBytes: 0,
     epoch: 0,
     code: '',
     message: '',
-    expiresAtMs: undefined,
-    expiredMs: undefined,
+    expiresAtMs: undefined as number | undefined,
+    expiredMs: undefined as number | undefined,
     isNew: false,
     isRecovering: false,
   };
-  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) readField(reader, tag, fields);
-  return { id: fields.id, reply: replyOf(fields) };
 }
 
-interface ReplyFields {
-  id: number;
-  kind: number;
-  stamp: Stamp | undefined;
-  version: Version | undefined;
-  record: Uint8Array | undefined;
-  checksum: number;
-  tombstone: boolean;
-  sizeBytes: number;
-  epoch: number;
-  code: string;
-  message: string;
-  expiresAtMs: number | undefined;
-  expiredMs: number | undefined;
-  isNew: boolean;
-  isRecovering: boolean;
-}
-
-function readField(reader: ProtoReader, tag: number, fields: ReplyFields): void {
-  switch (tag) {
-    case 8:
-      fields.id = reader.uint();
-      return;
-    case 16:
-      fields.kind = reader.uint();
-      return;
-    case 26:
-      fields.stamp = reader.stamp();
-      return;
-    case 34:
-      fields.version = reader.version();
-      return;
-    case 42:
-      fields.record = KINDS[fields.kind] === 'serial' ? reader.view() : reader.bytes();
-      return;
-    case 53:
-      fields.checksum = reader.fixed32();
-      return;
-    case 56:
-      fields.tombstone = reader.bool();
-      return;
-    case 64:
-      fields.sizeBytes = reader.uint();
-      return;
-    case 72:
-      fields.epoch = reader.uint();
-      return;
-    case 82:
-      fields.code = reader.string();
-      return;
-    case 90:
-      fields.message = reader.string();
-      return;
-    case 96:
-      fields.expiresAtMs = reader.uint();
-      return;
-    case 104:
-      fields.expiredMs = reader.uint();
-      return;
-    case 112:
-      fields.isNew = reader.bool();
-      return;
-    case 120:
-      fields.isRecovering = reader.bool();
-      return;
-    default:
-      reader.skip(tag);
-  }
+function readField(reader: ProtoReader, field: number, fields: ReplyFields): void {
+  if (field === REPLY.id) fields.id = reader.uint();
+  else if (field === REPLY.kind) fields.kind = reader.uint();
+  else if (field === REPLY.stamp) fields.stamp = reader.stamp();
+  else if (field === REPLY.version) fields.version = reader.version();
+  else if (field === REPLY.record)
+    fields.record = KINDS[fields.kind] === 'serial' ? reader.view() : reader.bytes();
+  else if (field === REPLY.checksum) fields.checksum = reader.fixed32();
+  else if (field === REPLY.tombstone) fields.tombstone = reader.bool();
+  else if (field === REPLY.sizeBytes) fields.sizeBytes = reader.uint();
+  else if (field === REPLY.epoch) fields.epoch = reader.uint();
+  else if (field === REPLY.code) fields.code = reader.string();
+  else if (field === REPLY.message) fields.message = reader.string();
+  else if (field === REPLY.expiresAtMs) fields.expiresAtMs = reader.uint();
+  else if (field === REPLY.expiredMs) fields.expiredMs = reader.uint();
+  else if (field === REPLY.isNew) fields.isNew = reader.bool();
+  else if (field === REPLY.isRecovering) fields.isRecovering = reader.bool();
 }
 
 function replyOf(fields: ReplyFields): DataReply {

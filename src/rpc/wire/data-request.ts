@@ -3,10 +3,31 @@ import type { DataRequest } from '../../core/messages.js';
 import { RECORD_OVERHEAD } from '../../core/version/record-codec.js';
 import type { Stamp } from '../../core/version/version.js';
 import { BadFrame } from './bad-frame.js';
-import type { NumberedRequest, NumberedTarget } from './peer-frame.js';
-import type { ProtoReader } from './proto-reader.js';
+import { PEER_FRAME, type NumberedRequest, type NumberedTarget } from './peer-frame.js';
+import type { ProtoReader, Writable } from './proto-reader.js';
 import type { ProtoWriter } from './proto-writer.js';
 import { decodeRequestBody, encodeRequestBody, maxRequestBodyBytes } from './serial-message.js';
+
+/** The field numbers of a DataOp. */
+const OP = {
+  id: 1,
+  kind: 2,
+  remainingMs: 3,
+  epoch: 4,
+  namespace: 5,
+  key: 6,
+  record: 7,
+  stamp: 8,
+  skipsCache: 9,
+  expiredMs: 10,
+  target: 11,
+  reportsNew: 12,
+  needsOne: 13,
+  expiresAtMs: 14,
+  reservedMs: 15,
+} as const;
+/** The field numbers of a replica that it is forwarded to. */
+const TARGET = { id: 1, nodeId: 2, boot: 3 } as const;
 
 const WRITE = 1;
 const REPAIR = 2;
@@ -16,7 +37,7 @@ const HINT = 5;
 const ASSIGN = 6;
 const SERIAL = 7;
 
-const EMPTY = new Uint8Array(0);
+const EMPTY: Uint8Array = new Uint8Array(0);
 /** Maximum size of a DataOp's fixed fields. */
 const FIXED_BYTES = 96;
 /** While a range moves, a data centre has its old and its new owners. */
@@ -36,70 +57,51 @@ export function writeDataRequest(
   writer: ProtoWriter,
   { id, remainingMs, request, targets }: NumberedRequest<DataRequest>,
 ): void {
-  const start = writer.begin(3);
-  writer.uint(1, id);
-  writer.uint(2, kindOf(request));
-  writer.uint(3, remainingMs);
-  writer.uint(4, request.epoch);
-  writer.uint(5, request.namespace);
-  writer.bytes(6, request.key);
-  if (request.kind === 'write') writer.bytes(7, request.record);
-  if (request.kind === 'assign') writer.bytes(7, request.write);
-  if (request.kind === 'serial') writer.bytes(7, encodeRequestBody(request.body));
+  const start = writer.begin(PEER_FRAME.request);
+  writer.uint(OP.id, id);
+  writer.uint(OP.kind, kindOf(request));
+  writer.uint(OP.remainingMs, remainingMs);
+  writer.uint(OP.epoch, request.epoch);
+  writer.uint(OP.namespace, request.namespace);
+  writer.bytes(OP.key, request.key);
+  if (request.kind === 'write') writer.bytes(OP.record, request.record);
+  if (request.kind === 'assign') writer.bytes(OP.record, request.write);
+  if (request.kind === 'serial') writer.bytes(OP.record, encodeRequestBody(request.body));
   if (request.kind === 'read') {
-    writer.stamp(8, request.stamp);
-    writer.bool(9, request.skipsCache === true);
-    if (request.expiredMs !== undefined) writer.uintAlways(10, request.expiredMs);
+    writer.stamp(OP.stamp, request.stamp);
+    writer.bool(OP.skipsCache, request.skipsCache === true);
+    if (request.expiredMs !== undefined) writer.uintAlways(OP.expiredMs, request.expiredMs);
   }
   if (targets !== undefined) for (const target of targets) writeTarget(writer, target);
-  if (request.kind === 'write') writer.bool(12, request.reportsNew === true);
-  if (request.kind === 'read') writer.bool(13, request.needsOne === true);
-  if (request.kind === 'assign') writer.uint(14, request.expiresAtMs ?? 0);
-  if (request.kind === 'assign') writer.uint(15, request.reservedMs ?? 0);
+  if (request.kind === 'write') writer.bool(OP.reportsNew, request.reportsNew === true);
+  if (request.kind === 'read') writer.bool(OP.needsOne, request.needsOne === true);
+  if (request.kind === 'assign') writer.uint(OP.expiresAtMs, request.expiresAtMs ?? 0);
+  if (request.kind === 'assign') writer.uint(OP.reservedMs, request.reservedMs ?? 0);
   writer.end(start);
 }
 
 function writeTarget(writer: ProtoWriter, { id, nodeId, boot }: NumberedTarget): void {
-  const start = writer.begin(11);
-  writer.uint(1, id);
-  writer.string(2, nodeId);
-  writer.uint(3, boot);
+  const start = writer.begin(OP.target);
+  writer.uint(TARGET.id, id);
+  writer.string(TARGET.nodeId, nodeId);
+  writer.uint(TARGET.boot, boot);
   writer.end(start);
 }
 
-function readTarget(reader: ProtoReader): NumberedTarget {
-  const outer = reader.enter();
-  const target = { id: 0, nodeId: '', boot: 0 };
-  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    if (tag === 8) target.id = reader.uint();
-    else if (tag === 18) target.nodeId = reader.string();
-    else if (tag === 24) target.boot = reader.uint();
-    else reader.skip(tag);
-  }
-  reader.leave(outer);
-  return target;
+function addTarget(reader: ProtoReader, targets: NumberedTarget[]): void {
+  if (targets.push(reader.message({ id: 0, nodeId: '', boot: 0 }, readTargetField)) > MAX_TARGETS)
+    throw new BadFrame(`a request to forward to more than ${MAX_TARGETS} replicas`);
 }
 
-/** Reads the DataOp that the reader has entered. @throws BadFrame if it is malformed */
+function readTargetField(reader: ProtoReader, field: number, to: Writable<NumberedTarget>): void {
+  if (field === TARGET.id) to.id = reader.uint();
+  else if (field === TARGET.nodeId) to.nodeId = reader.string();
+  else if (field === TARGET.boot) to.boot = reader.uint();
+}
+
+/** Reads the DataOp at the reader's position. @throws BadFrame if it is malformed */
 export function readDataRequest(reader: ProtoReader): NumberedRequest<DataRequest> {
-  const fields: OpFields = {
-    id: 0,
-    kind: 0,
-    remainingMs: 0,
-    epoch: 0,
-    namespace: 0,
-    key: EMPTY,
-    record: EMPTY,
-    stamp: undefined,
-    skipsCache: undefined,
-    expiredMs: undefined,
-    targets: undefined,
-    reportsNew: false,
-    needsOne: undefined,
-    expiresAtMs: undefined,
-    reservedMs: undefined,
-  };
-  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) readField(reader, tag, fields);
+  const fields = reader.message(noOpFields(), readField);
   const { id, remainingMs, targets } = fields;
   const request = requestOf(fields);
   return targets === undefined
@@ -119,75 +121,45 @@ function kindOf(request: DataRequest): number {
   return request.mode === 'value' ? READ_VALUE : READ_DIGEST;
 }
 
-interface OpFields {
-  id: number;
-  kind: number;
-  remainingMs: number;
-  epoch: number;
-  namespace: number;
-  key: Uint8Array;
-  record: Uint8Array;
-  stamp: Stamp | undefined;
-  skipsCache: true | undefined;
-  expiredMs: number | undefined;
-  targets: NumberedTarget[] | undefined;
-  reportsNew: boolean;
-  needsOne: true | undefined;
-  expiresAtMs: number | undefined;
-  reservedMs: number | undefined;
+type OpFields = ReturnType<typeof noOpFields>;
+
+function noOpFields() {
+  return {
+    id: 0,
+    kind: 0,
+    remainingMs: 0,
+    epoch: 0,
+    namespace: 0,
+    key: EMPTY,
+    record: EMPTY,
+    stamp: undefined as Stamp | undefined,
+    skipsCache: undefined as true | undefined,
+    expiredMs: undefined as number | undefined,
+    targets: undefined as NumberedTarget[] | undefined,
+    reportsNew: false,
+    needsOne: undefined as true | undefined,
+    expiresAtMs: undefined as number | undefined,
+    reservedMs: undefined as number | undefined,
+  };
 }
 
-function readField(reader: ProtoReader, tag: number, fields: OpFields): void {
-  switch (tag) {
-    case 8:
-      fields.id = reader.uint();
-      return;
-    case 16:
-      fields.kind = reader.uint();
-      return;
-    case 24:
-      fields.remainingMs = reader.uint();
-      return;
-    case 32:
-      fields.epoch = reader.uint();
-      return;
-    case 40:
-      fields.namespace = reader.uint();
-      return;
-    case 50:
-      fields.key = reader.bytes();
-      return;
-    case 58:
-      fields.record = fields.kind === SERIAL ? reader.view() : reader.bytes();
-      return;
-    case 66:
-      fields.stamp = reader.stamp();
-      return;
-    case 72:
-      fields.skipsCache = reader.bool() || undefined;
-      return;
-    case 80:
-      fields.expiredMs = reader.uint();
-      return;
-    case 90:
-      if ((fields.targets ??= []).push(readTarget(reader)) > MAX_TARGETS)
-        throw new BadFrame(`a request to forward to more than ${MAX_TARGETS} replicas`);
-      return;
-    case 96:
-      fields.reportsNew = reader.bool();
-      return;
-    case 104:
-      fields.needsOne = reader.bool() || undefined;
-      return;
-    case 112:
-      fields.expiresAtMs = reader.uint();
-      return;
-    case 120:
-      fields.reservedMs = reader.uint();
-      return;
-    default:
-      reader.skip(tag);
-  }
+function readField(reader: ProtoReader, field: number, fields: OpFields): void {
+  if (field === OP.id) fields.id = reader.uint();
+  else if (field === OP.kind) fields.kind = reader.uint();
+  else if (field === OP.remainingMs) fields.remainingMs = reader.uint();
+  else if (field === OP.epoch) fields.epoch = reader.uint();
+  else if (field === OP.namespace) fields.namespace = reader.uint();
+  else if (field === OP.key) fields.key = reader.bytes();
+  else if (field === OP.record)
+    fields.record = fields.kind === SERIAL ? reader.view() : reader.bytes();
+  else if (field === OP.stamp) fields.stamp = reader.stamp();
+  else if (field === OP.skipsCache) fields.skipsCache = reader.bool() || undefined;
+  else if (field === OP.expiredMs) fields.expiredMs = reader.uint();
+  else if (field === OP.target) addTarget(reader, (fields.targets ??= []));
+  else if (field === OP.reportsNew) fields.reportsNew = reader.bool();
+  else if (field === OP.needsOne) fields.needsOne = reader.bool() || undefined;
+  else if (field === OP.expiresAtMs) fields.expiresAtMs = reader.uint();
+  else if (field === OP.reservedMs) fields.reservedMs = reader.uint();
 }
 
 function requestOf(fields: OpFields): DataRequest {

@@ -157,10 +157,10 @@ export function decodeSnapshot(bytes: Uint8Array): PartitionSnapshot {
 /** Bounds the number of fields first, because a generated decoder allocates an object for each. */
 function bounded<T>(bytes: Uint8Array, name: string, decode: () => T): T {
   const reader = new ProtoReader(bytes);
-  for (let count = 1, tag = reader.tag(); tag !== 0; count += 1, tag = reader.tag()) {
+  for (let count = 1; reader.tag() !== 0; count += 1) {
     if (count > TRANSACTION_FIELDS_MAX)
       throw new BadFrame(`a ${name} with more than ${TRANSACTION_FIELDS_MAX} fields`);
-    reader.skip(tag);
+    reader.skip();
   }
   try {
     return decode();

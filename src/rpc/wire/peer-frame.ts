@@ -4,7 +4,7 @@ import { Hello as HelloMessage } from '../../generated/kv/peer/v1/peer.js';
 import { generated } from './bad-frame.js';
 import { readChunk, type Chunk } from './chunk.js';
 import { decodeError, encodeError } from './error-message.js';
-import { ProtoReader } from './proto-reader.js';
+import { ProtoReader, type Writable } from './proto-reader.js';
 import { ProtoWriter } from './proto-writer.js';
 
 /** A request on the wire, with an id chosen by the sender. */
@@ -44,65 +44,59 @@ export interface PeerCodec<Q, R> {
   readonly chunkedBytes?: number;
   /** Estimates the encoded request size, which is never below the payload size. */
   requestBytes(request: Q): number;
-  /** Appends field 3 of a frame. */
+  /** Appends a request to a frame. */
   writeRequest(writer: ProtoWriter, request: NumberedRequest<Q>): void;
   /** Estimates the encoded reply size, which is never below the payload size. */
   replyBytes(reply: R): number;
-  /** Appends field 4 of a frame. */
+  /** Appends a reply to a frame. */
   writeReply(writer: ProtoWriter, reply: NumberedReply<R>): void;
-  /** Reads the nested message that the reader has entered. @throws BadFrame */
+  /** Reads the nested message at the reader's position. @throws BadFrame */
   readRequest(reader: ProtoReader): NumberedRequest<Q>;
   readReply(reader: ProtoReader): NumberedReply<R>;
-  /** Reads field 6. A codec that has it writes several fields for one request or reply. */
+  /** Reads a record. A codec that has it writes several fields for one request or reply. */
   readRecord?(reader: ProtoReader): void;
 }
 
-/** The field number for a Chunk in peer frames. */
-export const PEER_CHUNK_FIELD = 5;
+/** The field numbers of a peer frame. */
+export const PEER_FRAME = {
+  hello: 1,
+  refused: 2,
+  request: 3,
+  reply: 4,
+  chunk: 5,
+  record: 6,
+} as const;
 
 /** Encodes the hello that each side sends first. */
 export function encodeHello(hello: Hello): Buffer {
   const writer = new ProtoWriter(256);
-  writer.bytesAlways(1, HelloMessage.encode(hello).finish());
+  writer.bytesAlways(PEER_FRAME.hello, HelloMessage.encode(hello).finish());
   return writer.finish();
 }
 
 /** Encodes a rejection of the peer's hello, with this node's hello if the peer may see it. */
 export function encodeRefusal(error: KvError, hello: Hello | undefined): Buffer {
   const writer = new ProtoWriter(256);
-  if (hello !== undefined) writer.bytesAlways(1, HelloMessage.encode(hello).finish());
-  writer.bytesAlways(2, encodeError(error));
+  if (hello !== undefined)
+    writer.bytesAlways(PEER_FRAME.hello, HelloMessage.encode(hello).finish());
+  writer.bytesAlways(PEER_FRAME.refused, encodeError(error));
   return writer.finish();
 }
 
 /** Decodes a peer frame. @throws BadFrame if it is malformed */
 export function decodePeerFrame<Q, R>(bytes: Uint8Array, codec: PeerCodec<Q, R>): PeerFrame<Q, R> {
-  const reader = new ProtoReader(bytes);
   const requests: NumberedRequest<Q>[] = [];
   const replies: NumberedReply<R>[] = [];
-  let hello: Hello | undefined;
-  let refused: KvError | undefined;
-  let chunk: Chunk | undefined;
-  for (let tag = reader.frameTag(); tag !== 0; tag = reader.frameTag()) {
-    if (tag === 26 || tag === 34 || tag === 42) {
-      const outer = reader.enter();
-      if (tag === 26) addRequest(requests, codec.readRequest(reader));
-      else if (tag === 34) replies.push(codec.readReply(reader));
-      else chunk = readChunk(reader);
-      reader.leave(outer);
-    } else if (tag === 50 && codec.readRecord !== undefined) {
-      const outer = reader.enter();
-      codec.readRecord(reader);
-      reader.leave(outer);
-    } else if (tag === 10) {
-      hello = generated(reader.bytes(), (part) => HelloMessage.decode(part));
-    } else if (tag === 18) {
-      refused = generated(reader.bytes(), decodeError);
-    } else {
-      reader.skip(tag);
-    }
-  }
-  return { hello, refused, requests, replies, chunk };
+  const empty = { hello: undefined, refused: undefined, requests, replies, chunk: undefined };
+  return new ProtoReader(bytes).frame<Writable<PeerFrame<Q, R>>>(empty, (reader, field, frame) => {
+    if (field === PEER_FRAME.request) addRequest(requests, codec.readRequest(reader));
+    else if (field === PEER_FRAME.reply) replies.push(codec.readReply(reader));
+    else if (field === PEER_FRAME.record) codec.readRecord?.(reader);
+    else if (field === PEER_FRAME.chunk) frame.chunk = readChunk(reader);
+    else if (field === PEER_FRAME.refused) frame.refused = generated(reader.bytes(), decodeError);
+    else if (field === PEER_FRAME.hello)
+      frame.hello = generated(reader.bytes(), (part) => HelloMessage.decode(part));
+  });
 }
 
 /** Puts the targets first, so that the receiver's own work does not delay them. */

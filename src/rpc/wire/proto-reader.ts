@@ -3,6 +3,7 @@ import type { Stamp, Version } from '../../core/version/version.js';
 import { utf8Decode } from '../../stdx/bytes.js';
 import { keptBytes } from '../../stdx/transient-bytes.js';
 import { BadFrame } from './bad-frame.js';
+import { FIXED32, FIXED64, LENGTH, VARINT } from './proto-writer.js';
 
 const U32 = 0x1_0000_0000;
 /** Multipliers for varint bytes beyond 28 bits, where shifts would overflow. */
@@ -21,6 +22,12 @@ const COPIED_BYTES = 64;
 
 const scratch = new DataView(new ArrayBuffer(8));
 
+/** A message while its fields are read. */
+export type Writable<T> = { -readonly [Name in keyof T]: T[Name] };
+
+/** Reads one field's value into `into`. A field that it does not read is skipped. */
+type ReadField<T> = (reader: ProtoReader, field: number, into: T) => void;
+
 /**
  * Reads protobuf fields from one message, and throws BadFrame on truncated or invalid input. Byte
  * fields over 64 bytes are views into the message, so copy any that you retain.
@@ -29,7 +36,8 @@ export class ProtoReader {
   readonly #bytes: Uint8Array;
   #position = 0;
   #limit: number;
-  #frameFields = 0;
+  /** The wire type of the current field. */
+  #type = VARINT;
 
   constructor(bytes: Uint8Array) {
     // Use a plain Uint8Array: its `subarray` is faster than Buffer's and returns plain arrays too.
@@ -49,50 +57,47 @@ export class ProtoReader {
     if (this.#position === this.#limit) return 0;
     const tag = this.#varint();
     if (tag < 8 || tag >= U32) throw new BadFrame(`invalid field tag ${tag}`);
+    this.#type = tag & 7;
     return tag;
   }
 
   /**
-   * Like `tag`, but limits the number of top-level fields. A request can be only a few bytes, so
-   * frame size alone does not bound the work.
+   * Reads the fields of a whole frame, and limits their number. A request can be only a few bytes,
+   * so the frame's size alone does not bound the work.
    */
-  frameTag(): number {
-    const tag = this.tag();
-    if (tag !== 0 && ++this.#frameFields > LIMITS.frameFields)
-      throw new BadFrame(`a frame with more than ${LIMITS.frameFields} fields`);
-    return tag;
+  frame<T>(into: T, readField: ReadField<T>): T {
+    return this.#fields(into, readField, LIMITS.frameFields);
   }
 
-  /** Enters the nested message at the current position. Pass the result to `leave`. */
-  enter(): number {
+  /** Reads the fields of the nested message at the current position. */
+  message<T>(into: T, readField: ReadField<T>): T {
     const outer = this.#limit;
     const length = this.#length();
     this.#limit = this.#position + length;
-    return outer;
-  }
-
-  /** Returns to the enclosing message. */
-  leave(outer: number): void {
-    this.#position = this.#limit;
+    this.#fields(into, readField, length);
     this.#limit = outer;
+    return into;
   }
 
   /** Reads an unsigned integer of up to 53 bits. */
   uint(): number {
+    this.#expect(VARINT);
     return this.#varint();
   }
 
   bool(): boolean {
-    return this.#varint() !== 0;
+    return this.uint() !== 0;
   }
 
   double(): number {
+    this.#expect(FIXED64);
     const at = this.#take(8);
     for (let i = 0; i < 8; i++) scratch.setUint8(i, this.#bytes[at + i]!);
     return scratch.getFloat64(0, true);
   }
 
   fixed32(): number {
+    this.#expect(FIXED32);
     const at = this.#take(4);
     const bytes = this.#bytes;
     return (
@@ -119,13 +124,6 @@ export class ProtoReader {
     const length = this.#length();
     const at = this.#take(length);
     return this.#bytes.subarray(at, at + length);
-  }
-
-  /** Consumes the rest of the current message and returns it for another decoder. */
-  rest(): Uint8Array {
-    const at = this.#position;
-    this.#position = this.#limit;
-    return this.#bytes.subarray(at, this.#limit);
   }
 
   string(): string {
@@ -165,24 +163,29 @@ export class ProtoReader {
     };
   }
 
-  /** Skips an unknown field. */
-  skip(tag: number): void {
-    switch (tag & 7) {
-      case 0:
-        this.#skipVarint();
-        return;
-      case 1:
-        this.#take(8);
-        return;
-      case 2:
-        this.#take(this.#length());
-        return;
-      case 5:
-        this.#take(4);
-        return;
-      default:
-        throw new BadFrame(`unsupported wire type ${tag & 7}`);
+  /** Skips the value of the current field. */
+  skip(): void {
+    const type = this.#type;
+    if (type === VARINT) this.#skipVarint();
+    else if (type === FIXED64) this.#take(8);
+    else if (type === LENGTH) this.#take(this.#length());
+    else if (type === FIXED32) this.#take(4);
+    else throw new BadFrame(`unsupported wire type ${type}`);
+  }
+
+  #fields<T>(into: T, readField: ReadField<T>, max: number): T {
+    for (let count = 1, tag = this.tag(); tag !== 0; count += 1, tag = this.tag()) {
+      if (count > max) throw new BadFrame(`a frame with more than ${max} fields`);
+      const position = this.#position;
+      readField(this, tag >>> 3, into);
+      // Every value has at least one byte.
+      if (this.#position === position) this.skip();
     }
+    return into;
+  }
+
+  #expect(type: number): void {
+    if (this.#type !== type) throw new BadFrame(`a field of the wrong wire type ${this.#type}`);
   }
 
   #spells(text: string, at: number, length: number): boolean {
@@ -195,6 +198,7 @@ export class ProtoReader {
   }
 
   #length(): number {
+    this.#expect(LENGTH);
     const length = this.#varint();
     if (length > this.#limit - this.#position)
       throw new BadFrame('a field longer than its message');

@@ -1,10 +1,11 @@
 import type { Stamp, Version } from '../../core/version/version.js';
 import { utf8Encode } from '../../stdx/bytes.js';
 
-const VARINT = 0;
-const FIXED64 = 1;
-const LENGTH = 2;
-const FIXED32 = 5;
+/** The wire types. */
+export const VARINT = 0;
+export const FIXED64 = 1;
+export const LENGTH = 2;
+export const FIXED32 = 5;
 
 const U31 = 0x8000_0000;
 const U32 = 0x1_0000_0000;

@@ -12,8 +12,13 @@ import { plainRecord } from '../../core/version/plain-record.js';
 import { RepairCall, RepairResult } from '../../generated/kv/peer/v1/peer.js';
 import { BadFrame, generated } from './bad-frame.js';
 import { errorFromMessage, errorToMessage } from './error-message.js';
-import type { NumberedReply, NumberedRequest, PeerCodec } from './peer-frame.js';
-import type { ProtoReader } from './proto-reader.js';
+import {
+  PEER_FRAME,
+  type NumberedReply,
+  type NumberedRequest,
+  type PeerCodec,
+} from './peer-frame.js';
+import type { ProtoReader, Writable } from './proto-reader.js';
 import type { ProtoWriter } from './proto-writer.js';
 import {
   repairBodyOf,
@@ -33,7 +38,8 @@ interface RunRecord extends SentCopy {
 
 /** The fields of a message beside its lists, and the share that the lists' tags and lengths add. */
 const AROUND = { bytes: 256, share: 1 / 8 };
-const RECORDS_FIELD = 6;
+/** The field numbers of a `RunRecord`. */
+const RUN_RECORD = { dataKey: 1, record: 2, savedBytes: 3, length: 4 } as const;
 const NO_BYTES: Uint8Array = new Uint8Array(0);
 
 /**
@@ -59,7 +65,7 @@ export class RepairCodec implements PeerCodec<RepairRequest, RepairReply | KvErr
     const { epoch, namespace } = numbered.request;
     const body = repairRequestBody(writeRun(writer, numbered.request.body));
     const request = { hello: undefined, remainingMs, epoch, namespace, body };
-    writer.bytesAlways(3, RepairCall.encode({ id, request }).finish());
+    writer.bytesAlways(PEER_FRAME.request, RepairCall.encode({ id, request }).finish());
   }
 
   writeReply(writer: ProtoWriter, { id, reply }: NumberedReply<RepairReply | KvError>): void {
@@ -67,21 +73,12 @@ export class RepairCodec implements PeerCodec<RepairRequest, RepairReply | KvErr
       reply instanceof KvError
         ? { id, error: errorToMessage(reply) }
         : { id, response: { hello: undefined, body: repairReplyBody(writeRun(writer, reply)) } };
-    writer.bytesAlways(4, RepairResult.encode(result).finish());
+    writer.bytesAlways(PEER_FRAME.reply, RepairResult.encode(result).finish());
   }
 
   readRecord(reader: ProtoReader): void {
-    let dataKey = NO_BYTES;
-    let record = NO_BYTES;
-    let savedBytes = 0;
-    let length = 0;
-    for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-      if (tag === 10) dataKey = reader.view();
-      else if (tag === 18) record = reader.view();
-      else if (tag === 24) savedBytes = reader.uint();
-      else if (tag === 32) length = reader.uint();
-      else reader.skip(tag);
-    }
+    const empty = { dataKey: NO_BYTES, record: NO_BYTES, savedBytes: 0, length: 0 };
+    const { dataKey, record, savedBytes, length } = reader.message(empty, readRecordField);
     if (dataKey.length <= DATA_KEY_HEADER || dataKey[0] !== DATA_PREFIX)
       throw new BadFrame('a record without a data key');
     this.#runBytes += dataKey.length + record.length + savedBytes;
@@ -90,7 +87,7 @@ export class RepairCodec implements PeerCodec<RepairRequest, RepairReply | KvErr
   }
 
   readRequest(reader: ProtoReader): NumberedRequest<RepairRequest> {
-    const { id, request } = generated(reader.rest(), (part) => RepairCall.decode(part));
+    const { id, request } = generated(reader.view(), (part) => RepairCall.decode(part));
     const { remainingMs, epoch, namespace, body } = required(request);
     return {
       id,
@@ -100,7 +97,7 @@ export class RepairCodec implements PeerCodec<RepairRequest, RepairReply | KvErr
   }
 
   readReply(reader: ProtoReader): NumberedReply<RepairReply | KvError> {
-    const { id, response, error } = generated(reader.rest(), (part) => RepairResult.decode(part));
+    const { id, response, error } = generated(reader.view(), (part) => RepairResult.decode(part));
     if (error !== undefined) return { id, reply: errorFromMessage(error) };
     return { id, reply: this.#withRun(repairReplyOf(required(response).body)) };
   }
@@ -139,6 +136,13 @@ export function decompressed<B extends Body>(body: B): B {
   return { ...body, copies };
 }
 
+function readRecordField(reader: ProtoReader, field: number, to: Writable<RunRecord>): void {
+  if (field === RUN_RECORD.dataKey) to.dataKey = reader.view();
+  else if (field === RUN_RECORD.record) to.record = reader.view();
+  else if (field === RUN_RECORD.savedBytes) to.savedBytes = reader.uint();
+  else if (field === RUN_RECORD.length) to.length = reader.uint();
+}
+
 function withOverhead(bytes: number): number {
   return AROUND.bytes + Math.ceil(bytes * (1 + AROUND.share));
 }
@@ -147,14 +151,14 @@ function withOverhead(bytes: number): number {
 function writeRun<B extends Body>(writer: ProtoWriter, body: B): B {
   if (body.kind !== 'apply' && body.kind !== 'scanned' && body.kind !== 'paged') return body;
   for (const copy of body.copies) {
-    const start = writer.begin(RECORDS_FIELD);
-    writer.bytes(1, copy.dataKey);
+    const start = writer.begin(PEER_FRAME.record);
+    writer.bytes(RUN_RECORD.dataKey, copy.dataKey);
     if ('record' in copy) {
-      writer.bytes(2, copy.record);
-      writer.uint(3, copy.savedBytes ?? 0);
+      writer.bytes(RUN_RECORD.record, copy.record);
+      writer.uint(RUN_RECORD.savedBytes, copy.savedBytes ?? 0);
     } else {
-      writer.bytes(2, copy.bytes);
-      writer.uint(4, copy.length);
+      writer.bytes(RUN_RECORD.record, copy.bytes);
+      writer.uint(RUN_RECORD.length, copy.length);
     }
     writer.end(start);
   }

@@ -6,6 +6,7 @@ import { SerialResult, Siblings, Trace } from '../../generated/kv/v1/kv.js';
 import { keepShapes } from '../../stdx/keep-shapes.js';
 import { BadFrame, generated } from './bad-frame.js';
 import { readChunk, type Chunk } from './chunk.js';
+import { SESSION_CHUNK_FIELD } from './client-frame.js';
 import { readDirectReply, writeDirectReply } from './direct-message.js';
 import { decodeError, encodeError } from './error-message.js';
 import {
@@ -36,10 +37,40 @@ export interface ServerFrame {
   readonly idle?: true;
 }
 
+/** The field numbers of a ServerFrame. */
+const FRAME = { result: 1, chunk: SESSION_CHUNK_FIELD, leave: 3, idle: 4 } as const;
+/** The field numbers of an OpResult. */
+const RESULT = {
+  id: 1,
+  kind: 2,
+  found: 3,
+  value: 4,
+  version: 5,
+  expiresAtMs: 6,
+  coordinator: 7,
+  tookMs: 8,
+  acks: 9,
+  warnings: 10,
+  trace: 11,
+  error: 12,
+  context: 13,
+  siblings: 14,
+  serial: 15,
+  etag: 16,
+  notModified: 17,
+  ageMs: 18,
+  lifeMs: 19,
+  overwrittenBy: 20,
+  isHot: 21,
+  snapshot: 22,
+  warningCodes: 23,
+  direct: 24,
+} as const;
+
 /** A ServerFrame that has only `leave`. */
-export const LEAVE_FRAME = Buffer.from([24, 1]);
+export const LEAVE_FRAME = Buffer.from([FRAME.leave << 3, 1]);
 /** A ServerFrame that has only `idle`. */
-export const IDLE_FRAME = Buffer.from([32, 1]);
+export const IDLE_FRAME = Buffer.from([FRAME.idle << 3, 1]);
 
 const READ = 1;
 const WRITTEN = 2;
@@ -67,11 +98,11 @@ export function opResultBytes(result: ClientResult | KvError): number {
 
 /** Appends the result to a ServerFrame. */
 export function writeOpResult(writer: ProtoWriter, { id, result }: OpResult): void {
-  const start = writer.begin(1);
-  writer.uint(1, id);
+  const start = writer.begin(FRAME.result);
+  writer.uint(RESULT.id, id);
   if (result instanceof KvError) {
-    writer.uint(2, FAILED);
-    writer.bytesAlways(12, encodeError(result));
+    writer.uint(RESULT.kind, FAILED);
+    writer.bytesAlways(RESULT.error, encodeError(result));
   } else {
     writeResult(writer, result);
   }
@@ -80,62 +111,68 @@ export function writeOpResult(writer: ProtoWriter, { id, result }: OpResult): vo
 
 function writeResult(writer: ProtoWriter, result: ClientResult): void {
   if (result.kind === 'read') {
-    writer.uint(2, READ);
-    writer.bool(3, result.found);
-    if (result.value !== undefined) writer.bytesAlways(4, result.value);
-    if (result.version !== undefined) writer.version(5, result.version);
-    if (result.expiresAtMs !== undefined) writer.uintAlways(6, result.expiresAtMs);
+    writer.uint(RESULT.kind, READ);
+    writer.bool(RESULT.found, result.found);
+    if (result.value !== undefined) writer.bytesAlways(RESULT.value, result.value);
+    if (result.version !== undefined) writer.version(RESULT.version, result.version);
+    if (result.expiresAtMs !== undefined) writer.uintAlways(RESULT.expiresAtMs, result.expiresAtMs);
     const siblings = siblingsToMessage(result);
-    if (siblings !== undefined) writer.bytesAlways(14, Siblings.encode(siblings).finish());
-    if (result.snapshot !== undefined) writer.bytesAlways(22, encodeSnapshot(result.snapshot));
+    if (siblings !== undefined)
+      writer.bytesAlways(RESULT.siblings, Siblings.encode(siblings).finish());
+    if (result.snapshot !== undefined)
+      writer.bytesAlways(RESULT.snapshot, encodeSnapshot(result.snapshot));
     if (result.etag !== undefined) {
-      writer.bytes(16, result.etag);
-      writer.bool(17, result.notModified === true);
-      writer.uint(18, result.ageMs ?? 0);
-      if (result.lifeMs !== undefined) writer.uintAlways(19, result.lifeMs);
+      writer.bytes(RESULT.etag, result.etag);
+      writer.bool(RESULT.notModified, result.notModified === true);
+      writer.uint(RESULT.ageMs, result.ageMs ?? 0);
+      if (result.lifeMs !== undefined) writer.uintAlways(RESULT.lifeMs, result.lifeMs);
     }
   } else {
-    writer.uint(2, WRITTEN);
-    writer.version(5, result.version);
-    for (const name of result.acks) writer.stringAlways(9, name);
-    for (const warning of result.warnings) writer.stringAlways(10, warning);
-    if (result.warningCodes) for (const code of result.warningCodes) writer.stringAlways(23, code);
+    writer.uint(RESULT.kind, WRITTEN);
+    writer.version(RESULT.version, result.version);
+    for (const name of result.acks) writer.stringAlways(RESULT.acks, name);
+    for (const warning of result.warnings) writer.stringAlways(RESULT.warnings, warning);
+    if (result.warningCodes)
+      for (const code of result.warningCodes) writer.stringAlways(RESULT.warningCodes, code);
     const serial = serialToMessage(result);
-    if (serial !== undefined) writer.bytesAlways(15, SerialResult.encode(serial).finish());
-    if (result.overwrittenBy !== undefined) writer.version(20, result.overwrittenBy);
+    if (serial !== undefined)
+      writer.bytesAlways(RESULT.serial, SerialResult.encode(serial).finish());
+    if (result.overwrittenBy !== undefined)
+      writer.version(RESULT.overwrittenBy, result.overwrittenBy);
   }
-  if (result.context !== undefined) writer.bytesAlways(13, result.context);
-  writer.bool(21, result.isHot === true);
-  if (result.direct !== undefined) writeDirectReply(writer, 24, result.direct);
-  writer.string(7, result.coordinator);
-  writer.double(8, result.tookMs);
-  if (result.trace !== undefined) writer.bytesAlways(11, Trace.encode(result.trace).finish());
+  if (result.context !== undefined) writer.bytesAlways(RESULT.context, result.context);
+  writer.bool(RESULT.isHot, result.isHot === true);
+  if (result.direct !== undefined) writeDirectReply(writer, RESULT.direct, result.direct);
+  writer.string(RESULT.coordinator, result.coordinator);
+  writer.double(RESULT.tookMs, result.tookMs);
+  if (result.trace !== undefined)
+    writer.bytesAlways(RESULT.trace, Trace.encode(result.trace).finish());
 }
 
 /** Decodes a ServerFrame. @throws BadFrame if it is malformed */
 export function decodeServerFrame(bytes: Uint8Array): ServerFrame {
-  const reader = new ProtoReader(bytes);
-  let results: OpResult[] | undefined;
-  let chunk: Chunk | undefined;
-  let leave = false;
-  let idle = false;
-  for (let tag = reader.frameTag(); tag !== 0; tag = reader.frameTag()) {
-    if (tag === 10 || tag === 18) {
-      const outer = reader.enter();
-      if (tag === 10) results = appended(results, readResult(reader));
-      else chunk = readChunk(reader);
-      reader.leave(outer);
-    } else if (tag === 24) {
-      leave = reader.bool();
-    } else if (tag === 32) {
-      idle = reader.bool();
-    } else {
-      reader.skip(tag);
-    }
-  }
-  results ??= [];
+  const fields = new ProtoReader(bytes).frame(noFrameFields(), readFrameField);
+  const { results = [], chunk, leave, idle } = fields;
   if (idle) return { results, chunk, idle };
   return leave ? { results, chunk, leave } : { results, chunk };
+}
+
+type FrameFields = ReturnType<typeof noFrameFields>;
+
+function noFrameFields() {
+  return {
+    results: undefined as OpResult[] | undefined,
+    chunk: undefined as Chunk | undefined,
+    leave: false,
+    idle: false,
+  };
+}
+
+function readFrameField(reader: ProtoReader, field: number, frame: FrameFields): void {
+  if (field === FRAME.result) frame.results = appended(frame.results, readResult(reader));
+  else if (field === FRAME.chunk) frame.chunk = readChunk(reader);
+  else if (field === FRAME.leave) frame.leave = reader.bool();
+  else if (field === FRAME.idle) frame.idle = reader.bool();
 }
 
 /** Many frames have one result, and the first `push` to an empty array would reserve room for 17. */
@@ -146,167 +183,75 @@ function appended<T>(list: T[] | undefined, item: T): T[] {
 }
 
 /** The raw fields of an OpResult. Its kind determines which apply. */
-interface ResultFields {
-  id: number;
-  kind: number;
-  found: boolean;
-  value: Uint8Array | undefined;
-  version: Version | undefined;
-  expiresAtMs: number | undefined;
-  coordinator: string;
-  tookMs: number;
-  acks: string[] | undefined;
-  warnings: string[] | undefined;
-  warningCodes: string[] | undefined;
-  trace: Uint8Array | undefined;
-  error: Uint8Array | undefined;
-  context: Uint8Array | undefined;
-  siblings: Uint8Array | undefined;
-  serial: Uint8Array | undefined;
-  snapshot: Uint8Array | undefined;
-  etag: Uint8Array | undefined;
-  notModified: boolean;
-  ageMs: number;
-  lifeMs: number | undefined;
-  overwrittenBy: Version | undefined;
-  isHot: boolean;
-  direct: DirectReply | undefined;
-}
+type ResultFields = ReturnType<typeof noResultFields>;
 
-function noFields(): ResultFields {
+function noResultFields() {
   return {
     id: 0,
     kind: 0,
     found: false,
-    value: undefined,
-    version: undefined,
-    expiresAtMs: undefined,
+    value: undefined as Uint8Array | undefined,
+    version: undefined as Version | undefined,
+    expiresAtMs: undefined as number | undefined,
     coordinator: '',
     tookMs: 0,
-    acks: undefined,
-    warnings: undefined,
-    warningCodes: undefined,
-    trace: undefined,
-    error: undefined,
-    context: undefined,
-    siblings: undefined,
-    serial: undefined,
-    snapshot: undefined,
-    etag: undefined,
+    acks: undefined as string[] | undefined,
+    warnings: undefined as string[] | undefined,
+    warningCodes: undefined as string[] | undefined,
+    trace: undefined as Uint8Array | undefined,
+    error: undefined as Uint8Array | undefined,
+    context: undefined as Uint8Array | undefined,
+    siblings: undefined as Uint8Array | undefined,
+    serial: undefined as Uint8Array | undefined,
+    snapshot: undefined as Uint8Array | undefined,
+    etag: undefined as Uint8Array | undefined,
     notModified: false,
     ageMs: 0,
-    lifeMs: undefined,
-    overwrittenBy: undefined,
+    lifeMs: undefined as number | undefined,
+    overwrittenBy: undefined as Version | undefined,
     isHot: false,
-    direct: undefined,
+    direct: undefined as DirectReply | undefined,
   };
 }
 
 // A result with warnings is built by a spread, so no literal keeps its shape.
 const SAMPLE_VERSION = { ms: NaN, logical: 0, writerHi: NaN, writerLo: NaN };
-keepShapes(
-  resultOf({
-    ...noFields(),
-    kind: WRITTEN,
-    version: SAMPLE_VERSION,
-    tookMs: NaN,
-    warningCodes: [],
-  }),
-);
+const SAMPLE = { kind: WRITTEN, version: SAMPLE_VERSION, tookMs: NaN, warningCodes: [] };
+keepShapes(resultOf({ ...noResultFields(), ...SAMPLE }));
 
 function readResult(reader: ProtoReader): OpResult {
-  const fields = noFields();
-  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) readResultField(reader, tag, fields);
+  const fields = reader.message(noResultFields(), readResultField);
   return {
     id: fields.id,
     result: withFlightFields(withModeFields(resultOf(fields), fields), fields),
   };
 }
 
-function readResultField(reader: ProtoReader, tag: number, fields: ResultFields): void {
-  switch (tag) {
-    case 8:
-      fields.id = reader.uint();
-      return;
-    case 16:
-      fields.kind = reader.uint();
-      return;
-    case 24:
-      fields.found = reader.bool();
-      return;
-    case 34:
-      fields.value = reader.keptBytes();
-      return;
-    case 42:
-      fields.version = reader.version();
-      return;
-    case 48:
-      fields.expiresAtMs = reader.uint();
-      return;
-    case 58:
-      fields.coordinator = reader.string();
-      return;
-    case 65:
-      fields.tookMs = reader.double();
-      return;
-    case 74:
-      (fields.acks ??= []).push(reader.string());
-      return;
-    case 82:
-      (fields.warnings ??= []).push(reader.string());
-      return;
-    case 90:
-      fields.trace = reader.bytes();
-      return;
-    case 98:
-      fields.error = reader.bytes();
-      return;
-    case 106:
-      fields.context = reader.keptBytes();
-      return;
-    case 114:
-      fields.siblings = reader.bytes();
-      return;
-    case 122:
-      fields.serial = reader.bytes();
-      return;
-    case 178:
-      fields.snapshot = reader.bytes();
-      return;
-    case 186:
-      (fields.warningCodes ??= []).push(reader.string());
-      return;
-    case 194:
-      fields.direct = readDirectReply(reader);
-      return;
-    default:
-      readHotKeyField(reader, tag, fields);
-  }
-}
-
-function readHotKeyField(reader: ProtoReader, tag: number, fields: ResultFields): void {
-  switch (tag) {
-    case 130:
-      fields.etag = reader.keptBytes();
-      return;
-    case 136:
-      fields.notModified = reader.bool();
-      return;
-    case 144:
-      fields.ageMs = reader.uint();
-      return;
-    case 152:
-      fields.lifeMs = reader.uint();
-      return;
-    case 162:
-      fields.overwrittenBy = reader.version();
-      return;
-    case 168:
-      fields.isHot = reader.bool();
-      return;
-    default:
-      reader.skip(tag);
-  }
+function readResultField(reader: ProtoReader, field: number, fields: ResultFields): void {
+  if (field === RESULT.id) fields.id = reader.uint();
+  else if (field === RESULT.kind) fields.kind = reader.uint();
+  else if (field === RESULT.found) fields.found = reader.bool();
+  else if (field === RESULT.value) fields.value = reader.keptBytes();
+  else if (field === RESULT.version) fields.version = reader.version();
+  else if (field === RESULT.expiresAtMs) fields.expiresAtMs = reader.uint();
+  else if (field === RESULT.coordinator) fields.coordinator = reader.string();
+  else if (field === RESULT.tookMs) fields.tookMs = reader.double();
+  else if (field === RESULT.acks) (fields.acks ??= []).push(reader.string());
+  else if (field === RESULT.warnings) (fields.warnings ??= []).push(reader.string());
+  else if (field === RESULT.trace) fields.trace = reader.bytes();
+  else if (field === RESULT.error) fields.error = reader.bytes();
+  else if (field === RESULT.context) fields.context = reader.keptBytes();
+  else if (field === RESULT.siblings) fields.siblings = reader.bytes();
+  else if (field === RESULT.serial) fields.serial = reader.bytes();
+  else if (field === RESULT.etag) fields.etag = reader.keptBytes();
+  else if (field === RESULT.notModified) fields.notModified = reader.bool();
+  else if (field === RESULT.ageMs) fields.ageMs = reader.uint();
+  else if (field === RESULT.lifeMs) fields.lifeMs = reader.uint();
+  else if (field === RESULT.overwrittenBy) fields.overwrittenBy = reader.version();
+  else if (field === RESULT.isHot) fields.isHot = reader.bool();
+  else if (field === RESULT.snapshot) fields.snapshot = reader.bytes();
+  else if (field === RESULT.warningCodes) (fields.warningCodes ??= []).push(reader.string());
+  else if (field === RESULT.direct) fields.direct = readDirectReply(reader);
 }
 
 function resultOf(fields: ResultFields): ClientResult | KvError {

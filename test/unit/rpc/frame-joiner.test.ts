@@ -36,7 +36,7 @@ function joined(parts: readonly Buffer[]): readonly Buffer[] {
 function fieldsIn(frame: Buffer): number {
   const reader = new ProtoReader(frame);
   let fields = 0;
-  for (let tag = reader.tag(); tag !== 0; tag = reader.tag(), fields++) reader.skip(tag);
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag(), fields++) reader.skip();
   return fields;
 }
 

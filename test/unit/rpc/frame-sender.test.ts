@@ -53,9 +53,7 @@ function itemsIn(frames: readonly Buffer[], assembly = new ChunkAssembly()): Uin
         items.push(reader.bytes());
         continue;
       }
-      const outer = reader.enter();
       const whole = assembly.add(readChunk(reader));
-      reader.leave(outer);
       if (whole !== undefined) items.push(...itemsIn([Buffer.from(whole)]));
     }
     return items;

@@ -31,7 +31,7 @@ import {
   decodePeerFrame,
   encodeHello,
   encodeRefusal,
-  PEER_CHUNK_FIELD,
+  PEER_FRAME,
   type NumberedReply,
   type NumberedRequest,
   type PeerCodec,
@@ -255,7 +255,7 @@ class PeerServing<Q, R> implements StreamService<NumberedRequest<Q>, QueuedReply
     const { codec } = protocol;
     this.#chunks = new ChunkAssembly(codec.chunkedBytes);
     this.format = {
-      chunkField: PEER_CHUNK_FIELD,
+      chunkField: PEER_FRAME.chunk,
       isDivisible: codec.readRecord !== undefined,
       messageBytes: () => LIMITS.streamMessageBytes,
       bytesOf: ({ reply }) => codec.replyBytes(reply),

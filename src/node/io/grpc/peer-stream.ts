@@ -17,7 +17,7 @@ import { ChunkAssembly } from '../../../rpc/wire/chunk.js';
 import {
   decodePeerFrame,
   encodeHello,
-  PEER_CHUNK_FIELD,
+  PEER_FRAME,
   type NumberedReply,
   type NumberedTarget,
   type PeerCodec,
@@ -115,7 +115,7 @@ export class PeerStream<Q, R, F> {
     this.#env = env;
     this.#pending = new PendingTable(env.clock);
     this.#sender = new FrameSender({
-      chunkField: PEER_CHUNK_FIELD,
+      chunkField: PEER_FRAME.chunk,
       isDivisible: kind.codec.readRecord !== undefined,
       messageBytes: () => LIMITS.streamMessageBytes,
       sentAtMs: () => env.clock.monotonicMs(),

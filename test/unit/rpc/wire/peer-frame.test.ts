@@ -105,6 +105,12 @@ describe('control stream frames', () => {
     expect(first?.reply).toMatchObject({ code: 'KV_NOT_READY', message: 'draining' });
   });
 
+  it('are invalid if a known field has another wire type', () => {
+    const writer = new ProtoWriter(64);
+    writer.uint(3, 7);
+    expect(() => decodePeerFrame(writer.finish(), controlCodec)).toThrow(/wire type/);
+  });
+
   it('are invalid without a known kind', () => {
     const writer = new ProtoWriter(64);
     const start = writer.begin(3);
