@@ -1,8 +1,13 @@
+import { FEED_LIMITS } from '../../core/feed/feed-limits.js';
+import { feedIds } from '../../core/feed/feed-state.js';
+import { LIMITS } from '../../core/limits.js';
 import type { ClientLoadMonitor } from '../../pacing/client-load-monitor.js';
 import { FeedCoordinator } from '../feed/feed-coordinator.js';
 import { FeedPace } from '../feed/feed-pace.js';
+import { NoteHandover } from '../feed/note-handover.js';
 import { NoteReplica } from '../feed/note-replica.js';
-import { NoteUpkeep } from '../feed/note-upkeep.js';
+import { NoteTrimmer } from '../feed/note-trimmer.js';
+import { joinedView } from '../joined-view.js';
 import type { Recovery } from '../repair/recovery.js';
 import type { ScanCoordinator } from '../scan/scan-coordinator.js';
 import type { NodeContext } from '../services.js';
@@ -12,7 +17,7 @@ import type { OpenedNode } from './open-node.js';
 /** The change feed: this node's notes, and the consumers that it coordinates. */
 export interface FeedServices {
   readonly replica: NoteReplica;
-  readonly upkeep: NoteUpkeep;
+  readonly upkeep: { start(): void };
   readonly coordinator: FeedCoordinator;
 }
 
@@ -36,7 +41,7 @@ export function wireFeed(
   notes.start(store, replica);
   return {
     replica,
-    upkeep: new NoteUpkeep({ ...node, log: node.log.child('feed'), notes }),
+    upkeep: upkeepOf(node, notes),
     coordinator: new FeedCoordinator({
       ...node,
       hlc,
@@ -47,5 +52,35 @@ export function wireFeed(
       local: replica,
       pace,
     }),
+  };
+}
+
+/** Runs nothing until a feed is on, or one has left notes behind. */
+function upkeepOf(node: NodeContext, notes: OpenedNode['notes']): FeedServices['upkeep'] {
+  const { metadata, tasks } = node;
+  const log = node.log.child('feed');
+  const trimmer = new NoteTrimmer({ ...node, notes });
+  const handover = new NoteHandover({ ...node, notes });
+  let isRunning = false;
+  const review = (): void => {
+    const feeds = feedIds(joinedView(metadata).metadata.namespaces);
+    if (isRunning || feeds.size + notes.sizes().size === 0) return;
+    isRunning = true;
+    tasks.repeat('note trimming', {
+      turn: () => trimmer.trimAll(),
+      restMs: FEED_LIMITS.trimEveryMs,
+      onError: (error) => log.warn('could not trim the change feed; will retry', { error }),
+    });
+    tasks.repeat('note handover', {
+      turn: () => handover.handOverAll(),
+      restMs: LIMITS.planPollMs,
+      onError: (error) => log.warn('could not hand over the change feed; will retry', { error }),
+    });
+  };
+  return {
+    start: () => {
+      metadata.subscribe(review);
+      review();
+    },
   };
 }

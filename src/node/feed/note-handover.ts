@@ -1,7 +1,7 @@
 import { expected, KvError } from '../../core/errors.js';
 import { FEED_LIMITS } from '../../core/feed/feed-limits.js';
 import type { InheritRequestBody, NoteEntry, NotePosition } from '../../core/feed/feed-messages.js';
-import { awaitedHandovers, feedIds } from '../../core/feed/feed-state.js';
+import { awaitedHandovers } from '../../core/feed/feed-state.js';
 import { readNotes, type Note } from '../../core/feed/note.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Member, Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
@@ -17,17 +17,8 @@ import { joinedView } from '../joined-view.js';
 import type { ContextParts } from '../services.js';
 import { encoded } from './note-replica.js';
 
-export interface NoteUpkeepParts extends ContextParts<
-  | 'ownId'
-  | 'clock'
-  | 'background'
-  | 'disk'
-  | 'log'
-  | 'metrics'
-  | 'metadata'
-  | 'liveness'
-  | 'peers'
-  | 'tasks'
+interface NoteHandoverParts extends ContextParts<
+  'ownId' | 'clock' | 'background' | 'metadata' | 'liveness' | 'peers' | 'tasks'
 > {
   readonly notes: NoteLog;
 }
@@ -36,7 +27,7 @@ export interface NoteUpkeepParts extends ContextParts<
 type Parcel = { number: number; readonly notes: Note[] }[];
 
 /** How far a handover has come, so that another attempt does not fill the heirs with repeats. */
-interface Handover {
+interface Progress {
   /** The feed and the placement that it is for. */
   readonly name: string;
   readonly member: number;
@@ -51,98 +42,19 @@ const HEIRS_AT_ONCE = 16;
 /** Keeps a request well below the limit of a peer message, even with the longest keys. */
 const PARCEL_ENTRIES = 32;
 
-/** Keeps this node's notes within their bounds, and hands them over before the node leaves. */
-export class NoteUpkeep {
-  readonly #parts: NoteUpkeepParts;
+/** Gives this node's notes to the next owners of their keys before the node leaves. */
+export class NoteHandover {
+  readonly #parts: NoteHandoverParts;
   readonly #pacer: Pacer;
   /** Feeds are handed over one after another, so only the latest can be unfinished. */
-  #handover: Handover | undefined;
-  #isRunning = false;
-  /** The wall time at monotonic 0, and the monotonic times of the first look and the last jump. */
-  #clock: { baseMs: number; readonly startMs: number; jumpedMs: number } | undefined;
+  #handover: Progress | undefined;
 
-  constructor(parts: NoteUpkeepParts) {
-    const { metrics, metadata, notes } = parts;
+  constructor(parts: NoteHandoverParts) {
     this.#parts = parts;
     this.#pacer = new Pacer(parts, PACE.feed);
-    const help = 'Bytes that the change feed takes on this node.';
-    metrics.gaugesFrom({ name: 'kv_changes_bytes', help, label: 'namespace' }, () => {
-      const sizes = notes.sizes();
-      const namespaces = metadata.current()?.metadata.namespaces ?? [];
-      return new Map(
-        namespaces.flatMap(({ name, feed }) => (feed ? [[name, sizes.get(feed.id) ?? 0]] : [])),
-      );
-    });
   }
 
-  /** Runs nothing until a feed is on, or one has left notes behind. */
-  start(): void {
-    const { metadata, notes, tasks, log } = this.#parts;
-    const review = (): void => {
-      const feeds = feedIds(joinedView(metadata).metadata.namespaces);
-      if (this.#isRunning || feeds.size + notes.sizes().size === 0) return;
-      this.#isRunning = true;
-      tasks.repeat('note trimming', {
-        turn: () => this.#trimAll(),
-        restMs: FEED_LIMITS.trimEveryMs,
-        onError: (error) => log.warn('could not trim the change feed; will retry', { error }),
-      });
-      tasks.repeat('note handover', {
-        turn: () => this.#handOverAll(),
-        restMs: LIMITS.planPollMs,
-        onError: (error) => log.warn('could not hand over the change feed; will retry', { error }),
-      });
-    };
-    metadata.subscribe(review);
-    review();
-  }
-
-  async #trimAll(): Promise<void> {
-    const { notes, metadata, disk, clock, tasks } = this.#parts;
-    const freeBytes = (await disk.freeBytes()) ?? Infinity;
-    const { epoch, namespaces, settings } = joinedView(metadata).metadata;
-    const isAged = this.#ageRule(settings.clockSkewMaxMs);
-    for (const [feed, sizeBytes] of notes.sizes()) {
-      // A higher id belongs to an epoch that this node has yet to apply.
-      if (feed > epoch) continue;
-      const namespace = namespaces.find((one) => one.feed?.id === feed);
-      const { changesMs = 0, changesBytes = FEED_LIMITS.sizeBytes.default } = namespace ?? {};
-      const roomBytes = (freeBytes + sizeBytes) * FEED_LIMITS.freeShare;
-      const bounds = {
-        ownBytes: namespace === undefined ? -1 : changesBytes,
-        totalBytes: Math.max(roomBytes, FEED_LIMITS.smallBytes),
-        isAged: (atMs: number) => isAged(atMs, changesMs),
-      };
-      // One busy feed must not keep the others waiting for good.
-      const endMs = clock.monotonicMs() + 10 * FEED_LIMITS.trimEveryMs;
-      let trimmed: number;
-      do trimmed = await notes.trim(feed, bounds);
-      while (
-        trimmed >= FEED_LIMITS.pageEntries &&
-        clock.monotonicMs() < endMs &&
-        !tasks.isStopping()
-      );
-      if (namespace === undefined && trimmed === 0) await notes.remove(feed);
-    }
-  }
-
-  /** A clock that is wrong, or has jumped within the time to keep, says nothing about an entry's age. */
-  #ageRule(skewMs: number): (atMs: number, keepMs: number) => boolean {
-    const { clock, liveness } = this.#parts;
-    const wallMs = clock.wallMs();
-    const nowMs = clock.monotonicMs();
-    const seen = (this.#clock ??= { baseMs: wallMs - nowMs, startMs: nowMs, jumpedMs: -Infinity });
-    if (Math.abs(wallMs - nowMs - seen.baseMs) > skewMs) seen.jumpedMs = nowMs;
-    seen.baseMs = wallMs - nowMs;
-    const isRight = Math.abs(liveness.clockOffsetMs() ?? 0) <= skewMs;
-    return (atMs, keepMs) => {
-      if (!isRight || nowMs - seen.jumpedMs < keepMs) return false;
-      // An entry from the far future would otherwise keep all later ones.
-      return wallMs - atMs >= keepMs || Math.min(atMs - wallMs, nowMs - seen.startMs) >= keepMs;
-    };
-  }
-
-  async #handOverAll(): Promise<void> {
+  async handOverAll(): Promise<void> {
     const state = joinedView(this.#parts.metadata).metadata;
     const own = memberOf(state, this.#parts.ownId);
     if (own?.state !== 'leaving' || state.plan?.step !== 'read-new') return;
@@ -189,7 +101,7 @@ export class NoteUpkeep {
   async #distribute(
     { id, feed }: Namespace,
     entries: readonly NoteEntry[],
-    { member, from, sent }: Handover,
+    { member, from, sent }: Progress,
   ): Promise<void> {
     const view = joinedView(this.#parts.metadata);
     const { epoch, namespaces } = view.metadata;
