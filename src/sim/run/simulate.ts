@@ -30,6 +30,7 @@ import { checkConvergence } from './convergence.js';
 import { describeError } from './describe-error.js';
 import { DirectWatch } from './direct-watch.js';
 import { FailingRepairs } from './failing-repairs.js';
+import { CallerOrderWatch } from './caller-order-watch.js';
 import { Findings } from './findings.js';
 import { hasForgetDrill } from './forget-drill.js';
 import { FullDiskDrill } from './full-disk-drill.js';
@@ -392,12 +393,13 @@ class Simulation {
       onRequest: (request, node) => {
         this.#levels.sent(name, request, node);
         simClient.onRequest(request);
-        if (!simClient.diesAt(request)) return direct.sent(request);
+        if (!simClient.diesAt(request)) return order.sent(request) ?? direct.sent(request);
         direct.forget(request);
         return 'lost';
       },
     });
     const direct = new DirectWatch(process, this.#findings);
+    const order = new CallerOrderWatch(name, this.#world, this.#findings);
     const simClient = new SimClient({
       name,
       client: isUnary ? unaryCaller(this.#cluster, process) : client,

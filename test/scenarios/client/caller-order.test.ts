@@ -2,7 +2,9 @@ import { describe, expect, it } from 'vitest';
 import type { KvClient } from '../../../src/client/client.js';
 import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
 import { createNamespace, NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
+import { clientAddressOf } from '../../../src/sim/sim-machine.js';
 import { BootedCluster, withLittleUpkeep } from '../../support/cluster/booted-cluster.js';
+import { defined } from '../../support/defined.js';
 
 const SERIAL = { namespace: NAMESPACE };
 const FAST = ['n1', 'n2', 'n3'];
@@ -32,6 +34,19 @@ describe("a serial write on slow nodes has no earlier time than its caller's", (
     const { cluster, client, fast, slow } = await skewed();
     const first = await cluster.run(client.put(fast, 'v'));
     const second = await cluster.run(client.put(slow, 'v'));
+    expect(second.version.ms).toBeGreaterThanOrEqual(first.version.ms);
+  });
+
+  it('earlier write, if a fast node coordinates a transaction for slow ones', async () => {
+    const { cluster, fast, slow } = await skewed();
+    const isSlow = (key: string): boolean =>
+      key !== slow && !cluster.replicas('n1', key).some((one) => FAST.includes(one));
+    const other = defined(Array.from({ length: 1_000 }, (_, i) => `other${i}`).find(isSlow));
+    const endpoints = [clientAddressOf('n1')];
+    const { client } = cluster.client('unary', { endpoints, routing: 'any', ...SERIAL });
+    const first = await cluster.run(client.put(fast, 'v'));
+    const writes = [slow, other].map((key) => ({ kind: 'delete', key }) as const);
+    const second = await cluster.run(client.transact({ writes }));
     expect(second.version.ms).toBeGreaterThanOrEqual(first.version.ms);
   });
 
