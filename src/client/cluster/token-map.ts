@@ -130,12 +130,9 @@ export class TokenMap {
     const placement = this.#placementOf(namespace);
     if (placement === undefined) return [];
     const ids = placement.replicaSetOf(tokenOf(key));
-    let nodes = this.#nodesOf.get(ids);
-    if (nodes === undefined) {
-      nodes = ids.flatMap((id) => this.#byId.get(id) ?? []);
-      this.#nodesOf.set(ids, nodes);
-    }
-    return nodes;
+    return this.#nodesOf.getOrInsertComputed(ids, () =>
+      ids.flatMap((id) => this.#byId.get(id) ?? []),
+    );
   }
 
   /**
@@ -166,12 +163,9 @@ export class TokenMap {
     const copies = this.#copies.get(namespace);
     // Unknown namespaces share one placement, which keeps the cache bounded.
     const name = copies === undefined ? '' : namespace;
-    let placement = this.#placements.get(name);
-    if (placement === undefined) {
-      placement = Placement.of(this.#ring.built.get(), copies ?? this.#defaultCopies);
-      this.#placements.set(name, placement);
-    }
-    return placement;
+    return this.#placements.getOrInsertComputed(name, () =>
+      Placement.of(this.#ring.built.get(), copies ?? this.#defaultCopies),
+    );
   }
 }
 

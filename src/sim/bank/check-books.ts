@@ -32,7 +32,7 @@ export interface Reading {
 
 /** Returns what is wrong with the balances of all accounts. */
 export function* auditProblems(balances: Counters): Generator<string> {
-  const total = [...balances.values()].reduce((sum, balance) => sum + balance, 0);
+  const total = balances.values().reduce((sum, balance) => sum + balance, 0);
   if (total !== 0) yield `the accounts add up to ${total}`;
   for (const [account, balance] of balances)
     if (balance < 0 && account !== MERCHANT) yield `${account} is overdrawn at ${balance}`;

@@ -203,8 +203,7 @@ export class RedisWorkload implements ModeWorkload {
       ({ isOverdue } = connection);
       connection.close();
     });
-    const history = this.#histories.get(group) ?? [];
-    this.#histories.set(group, history);
+    const history = this.#histories.getOrInsert(group, []);
     const outcomes = intents.map(async (intent, at) => {
       const outcome: RedisOutcome = { kind: 'unknown', text: 'pending' };
       const call: RedisCall = { endMs: Infinity, outcome, ...common, ...intent };

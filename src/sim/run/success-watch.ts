@@ -11,8 +11,7 @@ export class SuccessWatch {
   readonly #kinds = new Map<string, Record<CallEnd, number>>();
 
   count(kind: string, end: CallEnd): void {
-    const counts = this.#kinds.get(kind) ?? { succeeded: 0, refused: 0, failed: 0 };
-    this.#kinds.set(kind, counts);
+    const counts = this.#kinds.getOrInsert(kind, { succeeded: 0, refused: 0, failed: 0 });
     counts[end] += 1;
   }
 

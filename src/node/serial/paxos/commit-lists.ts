@@ -35,8 +35,7 @@ export class CommitLists {
   }
 
   add(nodeId: NodeId, { epoch, namespace }: ReplicaPlan, commit: ListedCommit): void {
-    let lists = this.#lists.get(nodeId);
-    if (lists === undefined) this.#lists.set(nodeId, (lists = []));
+    const lists = this.#lists.getOrInsertComputed(nodeId, () => []);
     const list = lists.find((one) => one.namespace === namespace && one.epoch === epoch);
     if (list === undefined)
       lists.push({

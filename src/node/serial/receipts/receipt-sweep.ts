@@ -80,9 +80,8 @@ export class ReceiptSweep {
       else if (receipt.untilMs >= removableBeforeMs(this.#parts, address.id)) continue;
       else if (!isUserId(address.id)) generated.push(key);
       else {
-        const group = byPartition.get(nameOf(address)) ?? { address, keys: [] };
+        const group = byPartition.getOrInsert(nameOf(address), { address, keys: [] });
         group.keys.push(key);
-        byPartition.set(nameOf(address), group);
       }
     }
     while (generated.length > 0)
