@@ -163,8 +163,9 @@ export class TokenMap {
     const copies = this.#copies.get(namespace);
     // Unknown namespaces share one placement, which keeps the cache bounded.
     const name = copies === undefined ? '' : namespace;
+    const { built } = this.#ring;
     return this.#placements.getOrInsertComputed(name, () =>
-      Placement.of(this.#ring.built.get(), copies ?? this.#defaultCopies),
+      Placement.of(built.get(), copies ?? this.#defaultCopies),
     );
   }
 }
