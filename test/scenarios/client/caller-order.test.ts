@@ -13,7 +13,6 @@ const LIMIT_MS = DEFAULT_SETTINGS.clockSkewMaxMs;
 /** Six nodes, of which three have fast clocks, and a client that knows the ring. */
 async function skewed() {
   const cluster = await BootedCluster.of(6, 1, (one) => {
-    one.finishUpgrade();
     withLittleUpkeep(one);
     one.startOptions = { ...one.startOptions, vnodes: 32 };
   });
