@@ -25,7 +25,7 @@ import { deductWait } from './call-deadline.js';
 import type { CallObserver, ObservedCall } from './call-observer.js';
 import { failure } from './failure.js';
 import { forwardedCallOf, methodName, outcomeIn, type RequestedCall } from './forwarded-call.js';
-import type { Call, GrpcListener } from './grpc-listener.js';
+import type { ServerCall, GrpcListener } from './grpc-listener.js';
 import { boundedDeserializer, EncodedRequest } from './large-requests.js';
 import { StreamQuota } from './stream-quota.js';
 
@@ -47,7 +47,7 @@ interface GateParts {
 const NAMING_METHODS = new Set(['Describe', 'Session', 'Status', 'Watch']);
 
 /** What the four kinds of gRPC call have in common. */
-interface AnyCall extends Call, EventEmitter {
+interface AnyCall extends ServerCall, EventEmitter {
   readonly metadata: Metadata;
   readonly cancelled: boolean;
   request?: unknown;
@@ -76,7 +76,7 @@ interface Arrival {
  */
 export class AccessGate {
   readonly #parts: GateParts;
-  readonly #callers = new WeakMap<Call, AdmittedCaller>();
+  readonly #callers = new WeakMap<ServerCall, AdmittedCaller>();
   readonly #refusals: Readonly<Record<'login' | 'role', Counter>>;
   readonly admitted: AdmittedCalls;
 
@@ -109,7 +109,7 @@ export class AccessGate {
   }
 
   /** Returns the caller of a call that has reached its handler. */
-  callerOf(call: Call): AdmittedCaller {
+  callerOf(call: ServerCall): AdmittedCaller {
     const caller = this.#callers.get(call);
     assert(caller !== undefined, 'a call passes the gate before its handler runs');
     return caller;

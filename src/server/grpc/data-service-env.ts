@@ -4,7 +4,7 @@ import type { LatencyMeter } from '../../measures/latency-meter.js';
 import type { AccessGate } from './access-gate.js';
 import type { CallObserver } from './call-observer.js';
 import type { DataFacade } from './data-facade.js';
-import type { Call, GrpcListener } from './grpc-listener.js';
+import type { ServerCall, GrpcListener } from './grpc-listener.js';
 
 /** Dependencies of kv.v1.Kv, on a node or a router. */
 export interface DataServiceEnv {
@@ -15,5 +15,5 @@ export interface DataServiceEnv {
   readonly gate: Pick<AccessGate, 'refused' | 'admitForwarded' | 'routedBy'>;
   readonly observer: CallObserver | undefined;
   /** Returns the caller, who has already passed the method's access rule. */
-  readonly identify: (call: Call) => AdmittedCaller;
+  readonly identify: (call: ServerCall) => AdmittedCaller;
 }

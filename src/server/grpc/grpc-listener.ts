@@ -34,7 +34,7 @@ export interface ListenerBounds {
 }
 
 /** A call that can identify its connection. */
-export interface Call {
+export interface ServerCall {
   getPeer(): string;
 }
 
@@ -120,12 +120,12 @@ export class GrpcListener {
   }
 
   /** Returns the connection that carries a call, or undefined if it has closed. */
-  connectionOf(call: Call): Inbound | undefined {
+  connectionOf(call: ServerCall): Inbound | undefined {
     return this.#acceptor.find(call.getPeer());
   }
 
   /** Returns the longest pause through which a call that arrives now may have waited, or 0. */
-  pausedMsOf(call: Call): number {
+  pausedMsOf(call: ServerCall): number {
     return this.connectionOf(call)?.backlog?.pausedMs ?? 0;
   }
 
@@ -152,7 +152,7 @@ export class GrpcListener {
   }
 
   /** Counts an invalid frame and closes the call's connection, including its other calls. */
-  disconnect(call: Call, why: string): void {
+  disconnect(call: ServerCall, why: string): void {
     const peer = call.getPeer();
     this.#countBadFrame(peer, why);
     this.#acceptor.find(peer)?.end();

@@ -40,7 +40,7 @@ import { decompressed, refuseOversized, RepairCodec } from '../../../rpc/wire/re
 import { repairBodyOf, repairReplyBody } from '../../../rpc/wire/repair-message.js';
 import { required } from '../../../rpc/wire/required.js';
 import { failure } from '../../../server/grpc/failure.js';
-import type { Call } from '../../../server/grpc/grpc-listener.js';
+import type { ServerCall } from '../../../server/grpc/grpc-listener.js';
 import { rawMethod } from '../../../server/grpc/raw-method.js';
 import {
   ServingStream,
@@ -56,7 +56,7 @@ export interface PeerNode {
   readonly handler: PeerHandler;
   readonly hello: (to?: PeerAddress) => Hello;
   /** Returns an error unless the call's connection may speak for this sender. */
-  readonly authenticate: (call: Call, sender: Sender) => KvError | undefined;
+  readonly authenticate: (call: ServerCall, sender: Sender) => KvError | undefined;
 }
 
 /**
@@ -72,7 +72,9 @@ export function addPeerService(env: ServingEnv, node: () => PeerNode | undefined
       else new PeerServing(present, protocol(present), { ...env, call }).start();
     };
   const unary =
-    <Q, R>(serve: (request: Q, node: PeerNode, call: Call) => Promise<R>): handleUnaryCall<Q, R> =>
+    <Q, R>(
+      serve: (request: Q, node: PeerNode, call: ServerCall) => Promise<R>,
+    ): handleUnaryCall<Q, R> =>
     (call, callback) => {
       const present = node();
       const replied =
@@ -159,7 +161,7 @@ function withoutPause(message: MetaRequestMessage, pausedMs: number): MetaReques
 async function serveMeta(
   { hello, remainingMs, body }: MetaRequestMessage,
   node: PeerNode,
-  call: Call,
+  call: ServerCall,
 ): Promise<MetaResponseMessage> {
   const remote = required(hello);
   const refusal = refuseHello(node, call, remote);
@@ -183,7 +185,7 @@ async function serveMeta(
 async function serveRepair(
   { hello, remainingMs, epoch, namespace, body }: RepairRequestMessage,
   node: PeerNode,
-  call: Call,
+  call: ServerCall,
 ): Promise<RepairResponseMessage> {
   const remote = required(hello);
   const refusal = refuseHello(node, call, remote);
@@ -204,7 +206,7 @@ function notReady(): KvError {
 /** Checks the hello of any peer call. Only an authenticated peer gets this node's hello back. */
 function refuseHello(
   node: PeerNode,
-  call: Call,
+  call: ServerCall,
   remote: Hello,
 ): { readonly error: KvError; readonly hello: Hello | undefined } | undefined {
   const unproven = node.authenticate(call, remote);
