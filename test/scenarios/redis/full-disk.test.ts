@@ -15,9 +15,10 @@ async function send(commands: readonly string[]): Promise<readonly unknown[]> {
 }
 
 beforeAll(async () => {
-  cluster = await BootedCluster.of(3, 1, (one) => one.finishUpgrade());
+  cluster = await BootedCluster.of(3);
   await addNamespace(cluster, { name: 'redis' });
   await send(['SET a 1', 'SET b 1', 'SET c 1 EX 100', 'HSET g x 1 y 2', 'HSET h x 1 y 2']);
+  await send(['MSET d 1 e 1 {f}1 1 {f}2 1 i 1', 'HSET j x 1 y 2']);
   for (const name of ['n1', 'n2', 'n3'])
     cluster.machine(name).disk.setFreeBytes(STORE_LIMITS.diskReserveBytes / 2);
   await cluster.scheduler.advance(2 * STORE_LIMITS.diskPollMs);
@@ -49,4 +50,23 @@ it.each([
 
 it('a refused command does not take a shrinking one of the same key with it', async () => {
   expect(await send(['HSET h long-name 3', 'HDEL h y', 'HLEN h'])).toEqual(['full', 1, 1]);
+});
+
+it.each([
+  [
+    ['EXPIRE d 100', 'EXPIRE e 100'],
+    [1, 1],
+  ],
+  [
+    ['EXPIRE {f}1 100', 'EXPIRE {f}2 100'],
+    [1, 1],
+  ],
+  [
+    ['HDEL j x', 'GET c', 'DEL i'],
+    [1, '1', 1],
+  ],
+  [['EXPIRE d 50', 'APPEND c 2'], 'full'],
+  [['APPEND c 2', 'EXPIRE d 50'], 'full'],
+])('full disks take a transaction only if it shrinks all its keys: %j', async (lines, reply) => {
+  expect((await send(['MULTI', ...lines, 'EXEC'])).at(-1)).toEqual(reply);
 });
