@@ -35,6 +35,7 @@ import { nameOf, type Register } from './paxos/registers.js';
 import { Proposer } from './paxos/proposer.js';
 import { FUNCTION_HASH, encodeId, hashOf } from './receipts/receipts.js';
 import { inKeyOrder } from './receipts/repeats.js';
+import { unlessFrozen } from './transactions/quorum-checks.js';
 import { Resolver, type RunStep } from './transactions/resolver.js';
 import { failAsRead, withOutcome } from './paxos/round-failure.js';
 import type { ProposerParts } from './paxos/round.js';
@@ -105,7 +106,11 @@ export class SerialCoordinator {
   constructor(parts: ProposerParts) {
     this.#parts = parts;
     const steps = new StepRouter(parts, (address, submission) => this.#submit(address, submission));
-    this.step = (task, step) => steps.run(task, step);
+    this.step = (task, step) => {
+      const running = steps.run(task, step);
+      // A `decide` that is given up might still be sent, and commit.
+      return step.kind === 'decide' ? running : unlessFrozen(parts.context, task, running);
+    };
     this.#resolver = new Resolver(parts, this.step);
     this.#transactions = new TransactionCoordinator(
       { context: parts.context, step: this.step, resolver: this.#resolver },
@@ -303,7 +308,12 @@ export class SerialCoordinator {
     const voters = votersOf(context.plans(), address);
     const read = (keys: readonly Uint8Array[], keysOnly: boolean): Promise<PartitionSnapshot> => {
       const part = { ...request, key: keys[0]!, keys, keysOnly, trace: false, turn: undefined };
-      return this.#readPart(voters.namespace, { ...operation, request: part, trace: undefined });
+      const reading = this.#readPart(voters.namespace, {
+        ...operation,
+        request: part,
+        trace: undefined,
+      });
+      return unlessFrozen(context, { partition: partitionOf(part.key), ...task }, reading);
     };
     const parts = {
       context,

@@ -53,6 +53,8 @@ export const SERIAL_LIMITS = {
   turnMs: 1_000,
   /** The time that a transaction keeps for its abort. */
   abortMs: 100,
+  /** How often a large call checks on a partition that it waits for, and the silence after which it gives up. */
+  frozen: { pollMs: 250, silentMs: 1_500 },
   /** The first and the longest pause between two questions about an intent. */
   askMs: { firstMs: 5, maxMs: 50 },
   /** Concurrent steps of one transaction, and answered transactions whose intents a node resolves. */

@@ -89,3 +89,14 @@ describe('while some ranges have no quorum', () => {
     expect(await within(TIMEOUT_MS, () => client.call(command))).toEqual(UNAVAILABLE);
   });
 });
+
+it('a large command ends within the timeout if replicas have only just frozen', async () => {
+  const frozen = await BootedCluster.of(5, 1, withLittleUpkeep);
+  await addNamespace(frozen, { name: 'redis' });
+  const [reader, writer] = ['n1', 'n2'].map((name) => new MemoryListener(frozen, name).connect());
+  for (const name of DEAD) frozen.at(name).process.pause();
+  reader?.send([['MGET', ...keysOf('read', 600)]]);
+  writer?.send([['MSET', ...keysOf('written', 600).flatMap((key) => [key, '1'])]]);
+  await frozen.scheduler.advance(TIMEOUT_MS + 100);
+  expect([reader?.replies, writer?.replies]).toEqual([[UNAVAILABLE], [UNAVAILABLE]]);
+});

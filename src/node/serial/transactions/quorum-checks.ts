@@ -1,12 +1,15 @@
 import { KvError } from '../../../core/errors.js';
+import { LIMITS } from '../../../core/limits.js';
 import { tokenOf } from '../../../core/ring/token.js';
 import type { Intent } from '../../../core/serial/lock-table.js';
 import type { PartitionId } from '../../../core/serial/state-format.js';
+import { within } from '../../../env/within.js';
 import { assert } from '../../../stdx/assert.js';
 import { equalBytes, hex32 } from '../../../stdx/bytes.js';
 import { describeReports, findUnavailable, unavailable } from '../../routing/explain.js';
 import type { OperationContext } from '../../routing/operation-context.js';
 import { votersOf, type Voters } from '../paxos/voters.js';
+import { SERIAL_LIMITS } from '../serial-limits.js';
 
 /** Returns KV_UNAVAILABLE if too few of a partition's voters are alive. @throws KvError */
 export function missingQuorumOf(
@@ -22,21 +25,51 @@ export function missingQuorumOf(
 /**
  * Returns how many of a partition's voters answer this node now. A frozen node counts as alive for
  * seconds, but it stops answering at once.
+ * @param graceMs how long a voter may have been silent, and still count
  * @throws KvError
  */
 export function answeringVotersOf(
   context: OperationContext,
   place: PartitionId,
+  graceMs = 0,
 ): 'all' | 'quorum' | 'too few' {
   const { router, clock } = context;
   const { plan, isVoter, isQuorum } = votersAt(context, place);
   const nowMs = clock.monotonicMs();
   const answers = (replica: number): boolean => {
     const { nodeId } = plan.replicas[replica]!;
-    return router.livenessOf(nodeId).state === 'up' && router.silentAtMs(nodeId) > nowMs;
+    return router.livenessOf(nodeId).state === 'up' && router.silentAtMs(nodeId) + graceMs > nowMs;
   };
   if (isVoter.every((votes, replica) => !votes || answers(replica))) return 'all';
   return isQuorum(answers) ? 'quorum' : 'too few';
+}
+
+/**
+ * Waits for a read or an intent of one partition, but not for frozen voters. A large call has many seconds
+ * for its work, and would otherwise spend them here.
+ * @throws KvError
+ */
+export function unlessFrozen<T>(
+  context: OperationContext,
+  task: PartitionId & { readonly deadlineMs?: number | undefined },
+  work: Promise<T>,
+): Promise<T> {
+  const { clock } = context;
+  if ((task.deadlineMs ?? 0) <= clock.monotonicMs() + LIMITS.requestMs) return work;
+  const { pollMs, silentMs } = SERIAL_LIMITS.frozen;
+  const watch = async (): Promise<T> => {
+    for (;;) {
+      const result = await within(clock, pollMs, work);
+      if (result !== undefined) return result;
+      if (answeringVotersOf(context, task, silentMs) !== 'too few') continue;
+      const message = 'unavailable: too many replicas of a key have stopped answering';
+      throw (
+        missingQuorumOf(context, task) ??
+        new KvError('KV_UNAVAILABLE', message, { hints: ['kv status'] })
+      );
+    }
+  };
+  return watch();
 }
 
 /** Returns the error for the waiters of an intent whose decider has no quorum. @throws KvError */
