@@ -63,8 +63,10 @@ export interface JobBatchOptions {
   readonly clock: Clock;
   /** Undefined if the namespace does not exist. */
   readonly mode: 'serial' | 'lww' | undefined;
-  /** When every request must have ended, in monotonic time. */
-  readonly deadlineMs: number;
+  /** A request must end this long before the deadline of the last job. */
+  readonly marginMs: number;
+  /** Gives the jobs their whole time again. */
+  readonly noteProgress: () => void;
   readonly mayWait: MayWait;
   readonly flushMarks: FlushMarks;
   /** The previous batch had a conflict. */
@@ -238,7 +240,7 @@ export class JobBatch {
     keys: readonly Uint8Array[],
     keysOnly: boolean,
   ): Promise<PartitionSnapshot | KvError> {
-    const { turn } = this.#options;
+    const { turn, isContended, noteProgress } = this.#options;
     const read = async (
       some: readonly Uint8Array[],
       onlyKeys: boolean,
@@ -250,7 +252,13 @@ export class JobBatch {
     const isTooLarge = whole instanceof KvError && whole.code === 'KV_VALUE_TOO_LARGE';
     if (!isTooLarge || this.#jobs.length > 1) return whole;
     this.#replies = new Map();
-    return await readInParts(this.#jobs[0]!, read, this.#replies);
+    const job = this.#jobs[0]!;
+    // Each part has the whole timeout, but only once, so that conflicts cannot keep a job alive.
+    const readPart: typeof read = (some, onlyKeys) => {
+      if (!isContended && job.abandoned?.aborted !== true) noteProgress();
+      return read(some, onlyKeys);
+    };
+    return await readInParts(job, readPart, this.#replies);
   }
 
   #basisAt({ nowMs, defaultTtlMs }: Omit<PartitionSnapshot, 'entries'>): KeyDraftBasis {
@@ -451,8 +459,9 @@ export class JobBatch {
   ): Promise<ClientResult | KvError> {
     // The access of a finished job may be closed.
     const job = this.#jobs.findLast(isOpen);
-    const { deadlineMs, clock, mayWait } = this.#options;
-    const remainingMs = deadlineMs - clock.monotonicMs();
+    const { marginMs, clock, mayWait } = this.#options;
+    const remainingMs =
+      this.#jobs[this.#jobs.length - 1]!.deadlineMs - marginMs - clock.monotonicMs();
     if (job !== undefined && remainingMs > 0)
       return await execute(job.access, request, { remainingMs, mayWait, signals });
     return new KvError('KV_UNAVAILABLE', 'the command timed out before it was sent');

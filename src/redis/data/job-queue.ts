@@ -282,11 +282,12 @@ export class JobQueue {
     if (jobs.length === 0 || mode === 'siblings') return;
     batches.inc();
     const startMs = clock.monotonicMs();
-    const deadlineMs = jobs[jobs.length - 1]!.deadlineMs - REQUEST_MARGIN * timeoutMs;
     const isContended = this.#conflicts > 0;
     const turn = isContended && mode === 'serial' && mayConflict(jobs) ? this.#turn : undefined;
     const mayWait = this.#mayWait(jobs, startMs);
-    const options = { clock, mode, deadlineMs, mayWait, flushMarks, isContended, turn };
+    const marginMs = REQUEST_MARGIN * timeoutMs;
+    const noteProgress = (): void => this.#extendDeadlines(0);
+    const options = { clock, mode, marginMs, noteProgress, mayWait, flushMarks, isContended, turn };
     const keysBefore = keyCountOf(jobs);
     const end = await new JobBatch(jobs, options).run();
     if (keyCountOf(jobs) > keysBefore) this.#noteDiscovery(jobs, keysBefore);
@@ -426,17 +427,21 @@ export class JobQueue {
     });
   }
 
-  #timeoutOf({ state }: Job): KvError {
+  #timeoutOf({ state, discoveries }: Job): KvError {
     const timeout = formatDuration(this.#parts.timeoutMs);
     if (state === 'committing')
       return uncertain(
         new KvError('KV_WRITE_TIMEOUT', `the write was not confirmed within ${timeout}`),
       );
-    const [code, cause] =
-      this.#conflicts > 0
-        ? (['KV_CONTENDED', 'other clients kept changing its keys'] as const)
-        : (['KV_UNAVAILABLE', 'the replicas, or earlier commands, were too slow'] as const);
-    return new KvError(code, `the command could not run within ${timeout}: ${cause}`);
+    const late = (code: ErrorCode, cause: string): KvError =>
+      new KvError(code, `the command could not run within ${timeout}: ${cause}`);
+    if (this.#conflicts > 0) return late('KV_CONTENDED', 'other clients kept changing its keys');
+    return late(
+      'KV_UNAVAILABLE',
+      discoveries > 0
+        ? 'its script had to run again to find its keys; declare them in KEYS'
+        : 'the replicas, or earlier commands, were too slow',
+    );
   }
 }
 

@@ -115,6 +115,16 @@ describe('commands on any keys', () => {
     },
   );
 
+  it('get the whole timeout for each part of such a read', async () => {
+    const stage = new DataStage(cluster);
+    stage.route = async (request, send) => {
+      const isLarge = request.kind === 'snapshot' && request.keys.length > 8;
+      return isLarge ? new KvError('KV_VALUE_TOO_LARGE', 'read fewer keys') : delay(900).then(send);
+    };
+    const lines = numbered(16, (i) => `STRLEN slow${i}`);
+    expect(await stage.connect().transaction(...lines)).toEqual(lines.map(() => 0));
+  });
+
   it('get more time if they have many keys, and the next command keeps its own', async () => {
     const stage = new DataStage(cluster);
     stage.route = (request, send) => delay(isWrite(request) ? 2_700 : 0).then(send);
