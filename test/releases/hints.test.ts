@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest';
 import {
   earlierBuild,
-  lastLibrary,
+  libraryFor,
   RELEASE_NAMES,
   RELEASES,
 } from '../support/processes/earlier-build.js';
@@ -15,7 +15,7 @@ it.each(RELEASE_NAMES)('delivers a hint that %s stored', async (release) => {
   const cluster = new RealCluster(stage);
   const old = await cluster.startNode('n1', ['--init'], launcher);
   const absent = await cluster.startNode('n2', ['--join', old.ready.listen], launcher);
-  const { connect } = await lastLibrary();
+  const { connect } = await libraryFor(release);
   await using before = await connect(old.ready.listen);
   await expect.poll(async () => (await before.status()).ring.agreed).toBe(2);
   // The first write opens the cluster, which needs both nodes.

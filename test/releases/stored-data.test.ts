@@ -8,7 +8,8 @@ import { FakeS3 } from '../support/objects/fake-s3.js';
 import {
   earlierBuild,
   featuresOf,
-  lastLibrary,
+  LAST_RELEASE,
+  libraryFor,
   RELEASE_NAMES,
   RELEASES,
   type Feature,
@@ -50,21 +51,21 @@ class Upgrade {
   readonly stage = new Stage();
   /** The variables of all later nodes and commands. */
   env: NodeJS.ProcessEnv = {};
-  readonly #features: readonly Feature[];
+  readonly #release: Release;
   /** Undefined for this build. */
   #launcher: string | undefined;
   #node: RealNode | undefined;
 
   static async from(release: Release): Promise<Upgrade> {
-    const upgrade = new Upgrade(featuresOf(release));
+    const upgrade = new Upgrade(release);
     onTestFinished(() => upgrade.stage.clear());
     upgrade.#launcher = await earlierBuild(RELEASES[release]);
     await upgrade.#start(['--init']);
     return upgrade;
   }
 
-  private constructor(features: readonly Feature[]) {
-    this.#features = features;
+  private constructor(release: Release) {
+    this.#release = release;
   }
 
   get node(): RealNode {
@@ -77,7 +78,7 @@ class Upgrade {
 
   /** Whether the earlier release had the feature. */
   has(feature: Feature): boolean {
-    return this.#features.includes(feature);
+    return featuresOf(this.#release).includes(feature);
   }
 
   /** Runs a command of the node's own build, and returns its output. */
@@ -108,7 +109,9 @@ class Upgrade {
   }
 
   async client(): Promise<KvClient> {
-    const { connect } = await lastLibrary();
+    const { connect } = await libraryFor(
+      this.#launcher === undefined ? LAST_RELEASE : this.#release,
+    );
     return await connect(this.node.ready.listen, { timeoutMs: 30_000 });
   }
 
@@ -279,7 +282,8 @@ const leaveFeed: Leave = async (upgrade) => {
       .filter(Boolean)
       .map((row) => JSON.parse(row) as { readonly key: string })
       .sort((a, b) => a.key.localeCompare(b.key));
-  await changes('--history --cursor-file cursor');
+  const accepts = upgrade.has('pipe check') ? ' --accept-pipe-loss' : '';
+  await changes(`--history --cursor-file cursor${accepts}`);
   await using old = await upgrade.client();
   await old.put('unread', 'old', { namespace: 'fed' });
   const history = await changes('--history');

@@ -6,7 +6,7 @@ import { QuorumLoad } from '../../support/processes/quorum-load.js';
 import { RealCluster } from '../../support/processes/real-cluster.js';
 import { readyFacts, readyFile, whenReady } from '../../support/processes/real-node.js';
 import type { CommandEnd, Stage } from '../../support/processes/stage.js';
-import { earlierBuild, lastLibrary } from '../../support/processes/earlier-build.js';
+import { earlierBuild, LAST_RELEASE, libraryFor } from '../../support/processes/earlier-build.js';
 
 /**
  * Three real nodes of the last release that are restarted one at a time. This build's library, that
@@ -55,7 +55,7 @@ export class RollingUpgrade {
       ...ports,
     ]);
     const { listen } = (await readyFacts(this.#stage, 'r1', router)) as { readonly listen: string };
-    const { connect } = await lastLibrary();
+    const { connect } = await libraryFor(LAST_RELEASE);
     for (const [name, to] of Object.entries({ 'old-library': nodes, 'old-router': listen })) {
       const client = await connect(to);
       this.#oldClients.push(client);

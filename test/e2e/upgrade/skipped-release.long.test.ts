@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { connect } from '../../../src/client/grpc/connect.js';
-import { earlierBuild, lastLibrary, RELEASES } from '../../support/processes/earlier-build.js';
+import { earlierBuild, libraryFor, RELEASES } from '../../support/processes/earlier-build.js';
 import { RealCluster } from '../../support/processes/real-cluster.js';
 import { WarmStage } from '../../support/processes/warm-stage.js';
 
@@ -19,7 +19,7 @@ describe.each(['0.9.0', '0.4.0'] as const)('a cluster of release %s', (release) 
     await cluster.startNode('n1', ['--init'], launcher);
     for (const name of NAMES.slice(1))
       await cluster.startNode(name, ['--join', at('n1')], launcher);
-    await using kv = await (await lastLibrary()).connect(at('n1'), { timeoutMs: 30_000 });
+    await using kv = await (await libraryFor(release)).connect(at('n1'), { timeoutMs: 30_000 });
     await kv.put('k', 'old', { level: 'all' });
   });
 

@@ -32,7 +32,7 @@ const TABLE = [
   ['0.7.0', 'c4bb5cfe2ff8b350119ed2802e40a3f6a870078d', []],
   ['0.8.0', '161348fa2a2ce8cf06fe1f3d2af7ecf44e9457a7', []],
   ['0.9.0', 'f3c1becdf5a2d83d94d95a5b10f882aa7f93eccf', []],
-  ['0.10.0', '4421e67b2cc2d5a0725c7b342d8aea289c53b3c6', ['transactions', 'history']],
+  ['0.10.0', '4421e67b2cc2d5a0725c7b342d8aea289c53b3c6', ['transactions', 'history', 'pipe check']],
 ] as const;
 
 export type Release = (typeof TABLE)[number][0];
@@ -96,12 +96,14 @@ export async function earlierBuild(commit: string): Promise<string> {
   return launcher;
 }
 
-/** Loads the library of the last release, which this build's nodes and all earlier ones serve. */
-export async function lastLibrary(): Promise<{ readonly connect: typeof connect }> {
-  const file = join(
-    await earlierBuild(RELEASES[LAST_RELEASE]),
-    '../../dist/client/grpc/connect.js',
-  );
+/** The last release whose library works with the nodes of all earlier ones. */
+const LENIENT_RELEASE = '0.9.0';
+
+/** Loads a library that works with a release's nodes. This build's nodes serve that of the last one. */
+export async function libraryFor(release: Release): Promise<{ readonly connect: typeof connect }> {
+  const isEarlier = RELEASE_NAMES.indexOf(release) < RELEASE_NAMES.indexOf(LENIENT_RELEASE);
+  const launcher = await earlierBuild(RELEASES[isEarlier ? LENIENT_RELEASE : release]);
+  const file = join(launcher, '../../dist/client/grpc/connect.js');
   return (await import(pathToFileURL(file).href)) as { readonly connect: typeof connect };
 }
 
