@@ -24,7 +24,7 @@ import { extendWatch, OTHER_DATABASE, type Watch } from './watch.js';
 import type { WindowShare } from './window-share.js';
 
 /** A command of the table, and where it runs. */
-export interface DataRequest extends Target {
+export interface CommandRequest extends Target {
   readonly spec: CommandSpec;
   /** They must not change until the reply, which inside MULTI is that of EXEC. */
   readonly args: Args;
@@ -36,7 +36,7 @@ type Done = (reply: Reply) => void;
 
 /** The commands since MULTI. */
 interface Transaction {
-  commands: (DataRequest | LocalCommand)[];
+  commands: (CommandRequest | LocalCommand)[];
   bytes: number;
   /** It has a command without keys, which no queue can keep in order. */
   isBarrier: boolean;
@@ -95,7 +95,7 @@ export class DataSession {
    * Runs a command, or queues it inside MULTI. Commands take effect in the order
    * of these calls. `done` is called exactly once, possibly before this returns.
    */
-  run(request: DataRequest, done: Done): void {
+  run(request: CommandRequest, done: Done): void {
     const { spec, args } = request;
     if (!hasValidArity(spec, args)) done(this.#refuseArity(spec));
     else if (spec.group !== 'transactions') this.#runOnKeys(request, done);
@@ -136,7 +136,7 @@ export class DataSession {
     return error;
   }
 
-  #runOnKeys(request: DataRequest, done: Done): void {
+  #runOnKeys(request: CommandRequest, done: Done): void {
     const { spec, access, namespace } = request;
     const refusal = access.refusal(spec.isWrite ? 'write' : 'read', namespace);
     if (refusal !== undefined || this.#transaction !== undefined) {
@@ -168,7 +168,7 @@ export class DataSession {
     return OK;
   }
 
-  #controlInside({ commands, isAborted }: Transaction, request: DataRequest, done: Done): void {
+  #controlInside({ commands, isAborted }: Transaction, request: CommandRequest, done: Done): void {
     const { name } = request.spec;
     if (name !== 'exec' && name !== 'discard') {
       const nested = errorReply(`ERR Command '${name}' not allowed inside a transaction`);
@@ -184,7 +184,7 @@ export class DataSession {
     else this.#prepare(request, { commands, watch }, done);
   }
 
-  async #startWatch({ spec, args, access, namespace }: DataRequest): Promise<Reply> {
+  async #startWatch({ spec, args, access, namespace }: CommandRequest): Promise<Reply> {
     const keys = distinct(keysOf(spec, args));
     // The set stops at one key more than can be watched. It then never empties, so EXEC fails.
     for (const key of keys)
@@ -202,7 +202,7 @@ export class DataSession {
     }
   }
 
-  #enqueue(command: DataRequest | LocalCommand, localArgs: Args = []): Reply {
+  #enqueue(command: CommandRequest | LocalCommand, localArgs: Args = []): Reply {
     const transaction = this.#transaction;
     if (transaction === undefined || transaction.isAborted) return QUEUED;
     const isLocal = typeof command === 'function';
@@ -252,7 +252,7 @@ export class DataSession {
       );
   }
 
-  #keyCommandOf({ spec, args }: DataRequest): KeyCommand {
+  #keyCommandOf({ spec, args }: CommandRequest): KeyCommand {
     const { clock, prepareScript } = this.#options;
     if (spec.group !== 'scripting') return keyCommandOf(spec, args, clock.wallMs());
     const keys = scriptKeysOf(args);
