@@ -145,7 +145,8 @@ export class SimCluster {
 
   /** Starts `count` nodes (n1, n2, ...) and waits until they all see each other. */
   async boot(count: number): Promise<readonly NodeRun[]> {
-    if (this.settings.finishedFormat === undefined) this.finishUpgrade();
+    // The cluster begins in the newest format, unless its settings name one.
+    if (this.settings.finishedFormat === undefined) this.settings = finishUpgrade(this.settings, 0);
     await (count > JOINING_MAX ? this.#startFormed(count) : this.#joinInTurn(count));
     await this.scheduler.until(() => this.isSettled(count), START_MS);
     return this.running();
@@ -166,11 +167,6 @@ export class SimCluster {
     const run = this.#runs.get(name);
     assert(run?.isUp() === true, `${name} is not up`);
     return run;
-  }
-
-  /** Lets the cluster begin in the newest format. Call it before the boot. */
-  finishUpgrade(): void {
-    this.settings = finishUpgrade(this.settings, 0);
   }
 
   /** The run of a node that is up or starting, or undefined if it has no process. */

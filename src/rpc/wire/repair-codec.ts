@@ -8,7 +8,6 @@ import type {
 } from '../../core/repair/repair-messages.js';
 import { repairReplyBytes, repairRequestBytes } from '../../core/repair/repair-size.js';
 import { DATA_KEY_HEADER, DATA_PREFIX } from '../../core/version/data-key.js';
-import { plainRecord } from '../../core/version/plain-record.js';
 import { RepairCall, RepairResult } from '../../generated/kv/peer/v1/peer.js';
 import { BadFrame, generated } from './bad-frame.js';
 import { errorFromMessage, errorToMessage } from './error-message.js';
@@ -127,13 +126,6 @@ export function refuseOversized(bytes: number): KvError | undefined {
     'KV_VALUE_TOO_LARGE',
     `records of ${bytes} bytes are too large for a peer message`,
   );
-}
-
-/** Returns a body for the unary call, which has no runs and so no compressed records. */
-export function decompressed<B extends Body>(body: B): B {
-  if (body.kind !== 'apply' && body.kind !== 'scanned') return body;
-  const copies = body.copies.map((copy) => ({ dataKey: copy.dataKey, record: plainRecord(copy) }));
-  return { ...body, copies };
 }
 
 function readRecordField(reader: ProtoReader, field: number, to: Writable<RunRecord>): void {

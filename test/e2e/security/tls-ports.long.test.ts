@@ -86,10 +86,6 @@ async function callPeerPort(
     call.end(
       PeerService.meta.requestSerialize({ ...common, body: metaRequestBody({ kind: 'report' }) }),
     );
-  else if (method === 'repair')
-    call.end(
-      PeerService.repair.requestSerialize({ ...common, epoch: 1, namespace: 0, body: undefined }),
-    );
   else call.end(encodeHello(sent));
   const bytes = await new Promise<Buffer | undefined>((resolve) => {
     call.on('data', resolve).on('error', () => resolve(undefined));
@@ -97,7 +93,7 @@ async function callPeerPort(
   if (bytes === undefined) return 'closed';
   if (method === 'meta' && PeerService.meta.responseDeserialize(bytes).body?.$case === 'report')
     return 'served';
-  // All four responses carry a hello in field 1 and a refusal in field 2.
+  // All responses carry a hello in field 1 and a refusal in field 2.
   const frame = decodePeerFrame(bytes, controlCodec);
   expect(frame.hello).toBeUndefined();
   return frame.refused?.message ?? '';

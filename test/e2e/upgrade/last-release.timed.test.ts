@@ -65,7 +65,7 @@ describe('a rolling upgrade from the last release under load', () => {
 
   it.each(['n1', 'n2'])('does not let %s finish the upgrade yet', async (name) => {
     const end = await stage.command(['cluster', 'upgrade', '--finish', '-e', upgrade.at(name)]);
-    expect(end.stderr).toContain('n2 and n3 run an older version');
+    expect(end.stderr).toContain('n2 n3 run an older version');
     expect(end.code).toBe(6);
   });
 

@@ -1,11 +1,8 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { Timer } from '../../../src/env/clock.js';
 import type { PeerHandler } from '../../../src/env/transport.js';
-import { PeerService } from '../../../src/generated/kv/peer/v1/peer.js';
 import { SystemClock } from '../../../src/host/system-clock.js';
 import { GrpcTransport } from '../../../src/node/io/grpc/grpc-transport.js';
-import { Connection } from '../../../src/rpc/connection.js';
-import { repairRequestBody } from '../../../src/rpc/wire/repair-message.js';
 import { firstHello, realEnv } from '../../support/rpc/grpc-fixtures.js';
 
 const IDLE_MS = 600_000;
@@ -92,18 +89,4 @@ describe('the stream for repair requests', () => {
     link.close();
     expect(await late).toMatchObject({ code: 'KV_UNREACHABLE' });
   });
-});
-
-it('serves a unary repair request, which the last release sends before it has a hello', async () => {
-  const { clock, address, handler } = await openNode('b');
-  const connection = new Connection(address, clock);
-  onTestFinished(() => connection.discard());
-  const message = { ...REQUEST, hello: firstHello('a'), remainingMs: LEFT_MS };
-  const { body } = await connection.unary(
-    PeerService.repair,
-    { ...message, body: repairRequestBody(REQUEST.body) },
-    LEFT_MS,
-  );
-  expect(body).toMatchObject({ $case: 'fetched' });
-  expect(handler.repair.mock.calls[0]?.[1]).toMatchObject(REQUEST);
 });

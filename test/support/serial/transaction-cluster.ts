@@ -73,7 +73,6 @@ export async function transactionCluster(
   size = 3,
 ) {
   const cluster = await BootedCluster.of(size, 5, (one) => {
-    one.finishUpgrade();
     prepare(one);
   });
   await createNamespace(cluster, spec);

@@ -16,8 +16,6 @@ import {
   PeerService,
   type MetaRequest as MetaRequestMessage,
   type MetaResponse as MetaResponseMessage,
-  type RepairRequest as RepairRequestMessage,
-  type RepairResponse as RepairResponseMessage,
 } from '../../../generated/kv/peer/v1/peer.js';
 import { staleInput } from '../../../measures/pause-watch.js';
 import type { FrameFormat } from '../../../rpc/frame-sender.js';
@@ -36,8 +34,7 @@ import {
   type NumberedRequest,
   type PeerCodec,
 } from '../../../rpc/wire/peer-frame.js';
-import { decompressed, refuseOversized, RepairCodec } from '../../../rpc/wire/repair-codec.js';
-import { repairBodyOf, repairReplyBody } from '../../../rpc/wire/repair-message.js';
+import { refuseOversized, RepairCodec } from '../../../rpc/wire/repair-codec.js';
 import { required } from '../../../rpc/wire/required.js';
 import { failure } from '../../../server/grpc/failure.js';
 import type { ServerCall } from '../../../server/grpc/grpc-listener.js';
@@ -102,7 +99,6 @@ export function addPeerService(env: ServingEnv, node: () => PeerNode | undefined
       meta: unary((message: MetaRequestMessage, present, call) =>
         serveMeta(withoutPause(message, env.listener.pausedMsOf(call)), present, call),
       ),
-      repair: unary(serveRepair),
       repairs: stream(repairProtocol),
     },
   );
@@ -180,23 +176,6 @@ async function serveMeta(
   if (unproven !== undefined) throw unproven;
   const reply = await node.handler.meta(remote, request, remainingMs);
   return { hello: node.hello(), body: metaReplyBody(reply) };
-}
-
-async function serveRepair(
-  { hello, remainingMs, epoch, namespace, body }: RepairRequestMessage,
-  node: PeerNode,
-  call: ServerCall,
-): Promise<RepairResponseMessage> {
-  const remote = required(hello);
-  const refusal = refuseHello(node, call, remote);
-  if (refusal !== undefined)
-    return {
-      hello: refusal.hello,
-      body: { $case: 'refused', value: errorToMessage(refusal.error) },
-    };
-  const request = { epoch, namespace, body: repairBodyOf(body) };
-  const reply = await node.handler.repair(remote, request, remainingMs);
-  return { hello: node.hello(), body: repairReplyBody(decompressed(reply)) };
 }
 
 function notReady(): KvError {

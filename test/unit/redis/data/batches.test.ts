@@ -20,7 +20,7 @@ const LOST = new KvError('KV_WRITE_TIMEOUT', 'no reply', { outcome: 'unknown' })
 let cluster: BootedCluster;
 
 beforeAll(async () => {
-  cluster = await BootedCluster.of(1, 1, (one) => one.finishUpgrade());
+  cluster = await BootedCluster.of(1);
   await addNamespace(cluster, { name: 'redis' });
   await addNamespace(cluster, { name: 'cache', defaultTtlMs: 60_000 });
   await addNamespace(cluster, { name: 'carts', mode: 'siblings' });

@@ -6,11 +6,7 @@ import { BadFrame } from '../../../../src/rpc/wire/bad-frame.js';
 import { cutBetweenFields } from '../../../../src/rpc/wire/chunk.js';
 import { decodePeerFrame } from '../../../../src/rpc/wire/peer-frame.js';
 import { ProtoWriter } from '../../../../src/rpc/wire/proto-writer.js';
-import {
-  decompressed,
-  refuseOversized,
-  RepairCodec,
-} from '../../../../src/rpc/wire/repair-codec.js';
+import { refuseOversized, RepairCodec } from '../../../../src/rpc/wire/repair-codec.js';
 import { compress } from '../../../../src/stdx/snappy.js';
 import { seal } from '../../../../src/store/system-keys.js';
 import { dataKeyOf } from '../../../support/store/store-harness.js';
@@ -46,10 +42,6 @@ it.each([1, 31_000, 62_000])('each request keeps its records in frames of %i byt
   const frames = cutBetweenFields(frameOf(...bodies), bytes);
   expect(Math.max(...frames.map(({ length }) => length))).toBeLessThan(Math.max(bytes, 30_100));
   expect(bodiesIn(frames)).toEqual(bodies);
-});
-
-it('a unary reply has uncompressed records', () => {
-  expect(decompressed(apply)).toEqual({ ...apply, copies: [plain, plain, plain] });
 });
 
 it('the page of a scan is encoded as the .proto file describes it', () => {

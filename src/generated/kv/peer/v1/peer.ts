@@ -9874,16 +9874,6 @@ export const PeerService = {
    * Anti-entropy: the owners of a range compare and exchange records. A third connection keeps this
    * from delaying data or gossip.
    */
-  repair: {
-    path: "/kv.peer.v1.Peer/Repair" as const,
-    requestStream: false as const,
-    responseStream: false as const,
-    requestSerialize: (value: RepairRequest): Buffer => Buffer.from(RepairRequest.encode(value).finish()),
-    requestDeserialize: (value: Buffer): RepairRequest => RepairRequest.decode(value),
-    responseSerialize: (value: RepairResponse): Buffer => Buffer.from(RepairResponse.encode(value).finish()),
-    responseDeserialize: (value: Buffer): RepairResponse => RepairResponse.decode(value),
-  },
-  /** The same requests on a long-lived stream of that connection. Requires wire version 6. */
   repairs: {
     path: "/kv.peer.v1.Peer/Repairs" as const,
     requestStream: true as const,
@@ -9916,8 +9906,6 @@ export interface PeerServer extends UntypedServiceImplementation {
    * Anti-entropy: the owners of a range compare and exchange records. A third connection keeps this
    * from delaying data or gossip.
    */
-  repair: handleUnaryCall<RepairRequest, RepairResponse>;
-  /** The same requests on a long-lived stream of that connection. Requires wire version 6. */
   repairs: handleBidiStreamingCall<RepairFrame, RepairFrame>;
 }
 
@@ -9957,22 +9945,6 @@ export interface PeerClient extends Client {
    * Anti-entropy: the owners of a range compare and exchange records. A third connection keeps this
    * from delaying data or gossip.
    */
-  repair(
-    request: RepairRequest,
-    callback: (error: ServiceError | null, response: RepairResponse) => void,
-  ): ClientUnaryCall;
-  repair(
-    request: RepairRequest,
-    metadata: Metadata,
-    callback: (error: ServiceError | null, response: RepairResponse) => void,
-  ): ClientUnaryCall;
-  repair(
-    request: RepairRequest,
-    metadata: Metadata,
-    options: Partial<CallOptions>,
-    callback: (error: ServiceError | null, response: RepairResponse) => void,
-  ): ClientUnaryCall;
-  /** The same requests on a long-lived stream of that connection. Requires wire version 6. */
   repairs(): ClientDuplexStream<RepairFrame, RepairFrame>;
   repairs(options: Partial<CallOptions>): ClientDuplexStream<RepairFrame, RepairFrame>;
   repairs(metadata: Metadata, options?: Partial<CallOptions>): ClientDuplexStream<RepairFrame, RepairFrame>;
