@@ -315,14 +315,22 @@ Before --mend, or the first copy, overwrites or deletes a value, it saves it in 
       await this.note(`${title} has caught up after ${countOf(count, 'change')}; following`);
       if (!flags.mend) await this.#noteUndo();
     };
-    const changes = await mirror({ feed, cursorFile, onCaughtUp, ...pair }).catch(
-      (error: unknown) => {
-        const text = `if the source has lost data, ${wayBack.text}. If it has not, add --mend at once, which also deletes the keys that the source lacks`;
-        throw cursorFile.explain(error, { text, hints: wayBack.hints });
-      },
-    );
+    let copiedIds = false;
+    const copyIdsOnce = async (): Promise<boolean> => {
+      await cursorFile.save();
+      return (copiedIds = await this.#copyIds(flags, pair));
+    };
+    const changes = await mirror({
+      feed,
+      cursorFile,
+      onCaughtUp,
+      copyIds: copyIdsOnce,
+      ...pair,
+    }).catch((error: unknown) => {
+      const text = `if the source has lost data, ${wayBack.text}. If it has not, add --mend at once, which also deletes the keys that the source lacks`;
+      throw cursorFile.explain(error, { text, hints: wayBack.hints });
+    });
     await cursorFile.save();
-    const copiedIds = await this.#copyIds(flags, pair);
     const counts = { changes, copiedIds, ...(report && verifyItem(report, true)) };
     const result = { ...resultOf(pair, beganMs), ...counts };
     const mended = report ? `mended ${countOf(wrongKeys(report), 'key')} and ` : '';

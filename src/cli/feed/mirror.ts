@@ -20,19 +20,37 @@ export interface MirrorTask extends MirrorPair {
   readonly cursorFile: Pick<CursorFile, 'advance' | 'isUnverified' | 'receipt'>;
   /** Called once, unless the copy is known to be wrong. */
   readonly onCaughtUp: (changes: number) => Promise<void>;
+  /** Copies the ids of serial writes when the feed has ended, and returns whether there were any. */
+  readonly copyIds?: () => Promise<boolean>;
+}
+
+/** How far one pass over the feed has come. */
+interface Pass {
+  readonly changes: number;
+  readonly cursor: string | undefined;
+}
+
+/** Stores a feed in another namespace, and returns the number of changes. @throws KvError */
+export async function mirror(task: MirrorTask): Promise<number> {
+  const { feed } = task;
+  // A single copy in the other direction is how a user gets lost data back.
+  const mayOverwrite = feed.cursor === undefined && feed.follow === false;
+  const { changes, cursor } = await storeFeed(task, mayOverwrite);
+  if ((await task.copyIds?.()) !== true) return changes;
+  // An id without its write would make a retry in the target look like a repeat.
+  const newer = await storeFeed({ ...task, feed: { ...feed, cursor } }, mayOverwrite);
+  return changes + newer.changes;
 }
 
 /**
- * Stores a feed in another namespace, and returns the number of changes. A page is stored whole
- * before its cursor is saved and before the next page is written, so the cursor never runs ahead of
- * the target, and no key goes back. @throws KvError
+ * A page is stored whole before its cursor is saved and before the next page is written, so the
+ * cursor never runs ahead of the target, and no key goes back. @throws KvError
  */
-export async function mirror(task: MirrorTask): Promise<number> {
+async function storeFeed(task: MirrorTask, mayOverwrite: boolean): Promise<Pass> {
   const { source, target, prefix, worker, feed, cursorFile } = task;
   const { client, namespace, signal } = source.options;
   const isNew = feed.cursor === undefined;
-  // A single copy in the other direction is how a user gets lost data back.
-  const guard = new LoopGuard(task, isNew && feed.follow === false);
+  const guard = new LoopGuard(task, mayOverwrite);
   const receipt = new Receipt(task, cursorFile);
   if (!isNew) await receipt.resume();
   else if (!(await isEmpty(task))) {
@@ -45,6 +63,7 @@ export async function mirror(task: MirrorTask): Promise<number> {
     .changes({ namespace, prefix, worker, signal, snapshot: true, ...feed })
     .pages();
   let changes = 0;
+  let reached = feed.cursor;
   let hasCaughtUp = false;
   // After the snapshot, the target's values are the mirror's own.
   let overwrites = cursorFile.isUnverified && isInSnapshot(feed.cursor);
@@ -62,7 +81,11 @@ export async function mirror(task: MirrorTask): Promise<number> {
     const isKept = await receipt.keep(changes > before);
     await cursorFile.advance(cursor);
     // The comparison needs a time up to which the feed has caught up, which only a new start gives.
-    if (!isKept) return changes + (await mirror({ ...task, feed: { ...feed, cursor } }));
+    if (!isKept) {
+      const rest = await storeFeed({ ...task, feed: { ...feed, cursor } }, false);
+      return { changes: changes + rest.changes, cursor: rest.cursor };
+    }
+    reached = cursor;
     if (isCaughtUp && !hasCaughtUp && (await isRight(task, receipt, beganMs))) {
       cursorFile.isUnverified = false;
       await cursorFile.advance(cursor);
@@ -73,7 +96,7 @@ export async function mirror(task: MirrorTask): Promise<number> {
     if ('error' in fetched) throw fetched.error;
     next = fetched;
   }
-  return changes;
+  return { changes, cursor: reached };
 }
 
 function isInSnapshot(cursor: string | undefined): boolean {

@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import { copyIds } from '../../../src/cli/feed/copy-ids.js';
 import type { MirrorPair } from '../../../src/cli/feed/loop-guard.js';
 import { MirrorSide } from '../../../src/cli/feed/mirror-side.js';
+import { mirror } from '../../../src/cli/feed/mirror.js';
 import { SERIAL_LIMITS } from '../../../src/node/serial/serial-limits.js';
 import { NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
 import { clientAddressOf } from '../../../src/sim/sim-machine.js';
@@ -42,17 +43,21 @@ async function pay(cluster: FeedCluster, namespace: string, ids = IDS): Promise<
   return applied;
 }
 
-async function copy(
-  cluster: BootedCluster,
-  share: Partial<MirrorPair> = {},
-  from = 'shop',
-): Promise<boolean> {
+async function pairOf(cluster: BootedCluster, from = 'shop'): Promise<MirrorPair> {
   const endpoints = [clientAddressOf('n1')];
   const { client, process } = cluster.client(`mirror${mirrors++}`, { endpoints, routing: 'any' });
   const { signal } = new AbortController();
   const side = (namespace: string): Promise<MirrorSide> =>
     cluster.run(MirrorSide.open({ client, namespace, clock: process, signal }));
-  const pair = { source: await side(from), target: await side('copy'), warn: () => undefined };
+  return { source: await side(from), target: await side('copy'), warn: () => undefined };
+}
+
+async function copy(
+  cluster: BootedCluster,
+  share: Partial<MirrorPair> = {},
+  from = 'shop',
+): Promise<boolean> {
+  const pair = await pairOf(cluster, from);
   return await cluster.run(copyIds({ ...pair, ...share }, cluster.random));
 }
 
@@ -62,6 +67,28 @@ it('an id that has just applied in the source is a repeat in the target', async 
   await pay(cluster, 'shop');
   expect(await copy(cluster)).toBe(true);
   expect(await pay(cluster, 'copy', [...IDS, 'new'])).toEqual(['new']);
+});
+
+it('a mirror copies the write of an id that has applied while it ran', async () => {
+  const cluster = await boot(3);
+  const { kv } = cluster;
+  const pair = await pairOf(cluster);
+  const cursorFile = { advance: () => Promise.resolve(), isUnverified: false, receipt: undefined };
+  const task = {
+    ...pair,
+    feed: { follow: false },
+    cursorFile,
+    onCaughtUp: () => Promise.resolve(),
+  };
+  const payFirst = async (): Promise<boolean> => {
+    await kv.add('ada', 5, { namespace: 'shop', id: 'late' });
+    return await copyIds(pair, cluster.random);
+  };
+  await cluster.run(mirror({ ...task, copyIds: payFirst }));
+  expect(await cluster.run(kv.add('ada', 5, { namespace: 'copy', id: 'late' }))).toMatchObject({
+    repeated: true,
+  });
+  expect((await cluster.run(kv.get('ada', { namespace: 'copy' }))).text()).toBe('5');
 });
 
 it('the workers of a prefix together copy all ids, although replicas have missed some', async () => {
