@@ -22,15 +22,6 @@ export function isAvailable(
   return finishedFormat >= FEATURES[feature].format;
 }
 
-/** Builds the refusal of a request that needs a feature of a later metadata format. */
-export function waitsForFinish(what: string): KvError {
-  return new KvError(
-    'KV_USAGE',
-    `${what} works only after the cluster's upgrade is finished: upgrade all nodes, then finish it`,
-    { reason: 'unfinished-upgrade', hints: ['kv cluster upgrade --finish'] },
-  );
-}
-
 /** Builds the refusal of a change whose format these nodes do not know yet. */
 export function waitsForUpgrade(nodes: readonly string[]): KvError {
   const names = namesText(nodes.toSorted(compareNames));

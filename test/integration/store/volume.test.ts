@@ -5,13 +5,12 @@ import { expect, it } from 'vitest';
 import { volumeFor, volumeOf } from '../../../src/host/volume.js';
 
 it('free space is counted in fragments, whatever the preferred transfer size', async () => {
-  const counts = {
-    ...statfsSync(tmpdir()),
+  const counts = Object.assign(statfsSync(tmpdir()), {
     bsize: 2 ** 20,
     frsize: 4096,
     blocks: 1000,
     bavail: 10,
-  };
+  });
   expect(await volumeOf(tmpdir(), Promise.resolve(counts))).toEqual({
     totalBytes: 1000 * 4096,
     freeBytes: 10 * 4096,

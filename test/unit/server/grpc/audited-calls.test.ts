@@ -14,7 +14,7 @@ const UNRECORDED = [
   ...['Session', 'Get', 'Exists', 'Put', 'Delete', 'Transact', 'Scan', 'Owners', 'Forward'],
   'Changes',
   'Settings',
-  ...['Describe', 'Tick', 'Watch', 'Audit', 'ChangeAudit', 'WhoAmI', 'ListUsers'],
+  ...['Describe', 'Tick', 'Watch', 'Audit', 'ChangeAudit', 'WhoAmI', 'ListUsers', 'ListIds'],
   // A router's own calls. A failed login is audited as one.
   ...['CheckLogin', 'RecheckLogins', 'ReportRouter'],
   // Their rows say twice that they only read: any user may call them, and a client may resend them.
