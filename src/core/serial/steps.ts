@@ -39,7 +39,13 @@ export interface Part extends Transaction {
 /** One step of a transaction in one partition. Each is safe to run twice. See TRANSACTIONS.md. */
 export type Step =
   /** Makes `anchor` the partition that keeps the receipt of a user's id, unless the id has one. */
-  | { readonly kind: 'claim'; readonly id: Uint8Array; readonly anchor: Uint8Array }
+  | {
+      readonly kind: 'claim';
+      readonly id: Uint8Array;
+      readonly anchor: Uint8Array;
+      /** The call may free space, so a full disk admits its claim. */
+      readonly mayFree: boolean;
+    }
   /** Stores an intent or a reservation. `mayWound` is false if the attempt holds nothing else. */
   | ({ readonly kind: 'intend'; readonly part: Part; readonly mayWound: boolean } & Holder)
   /** Ends the attempt in its decider, unless it has been aborted. */

@@ -29,13 +29,14 @@ import { neededIn } from '../routing/requirement.js';
 import type { TraceRecorder } from '../routing/trace-recorder.js';
 import type { CompletedCommand, Submission } from './paxos/batch.js';
 import { CallCopies } from './transactions/call-copies.js';
-import type { Command, Effect, Fallback, Write } from './paxos/commands.js';
+import { useOf, type Command, type Effect, type Fallback, type Write } from './paxos/commands.js';
+import { mayShrink } from './paxos/shrinking.js';
 import { forward, forwardingOf, hedgeForward, isFailure, type ForwardRoute } from './forwarding.js';
 import { nameOf, type Register } from './paxos/registers.js';
 import { Proposer } from './paxos/proposer.js';
 import { FUNCTION_HASH, encodeId, hashOf } from './receipts/receipts.js';
-import { inKeyOrder } from './receipts/repeats.js';
-import { unlessFrozen } from './transactions/quorum-checks.js';
+import { withClaim } from './receipts/repeats.js';
+import { missingQuorumOf, unlessFrozen } from './transactions/quorum-checks.js';
 import { Resolver, type RunStep } from './transactions/resolver.js';
 import { failAsRead, withOutcome } from './paxos/round-failure.js';
 import type { ProposerParts } from './paxos/round.js';
@@ -239,19 +240,26 @@ export class SerialCoordinator {
     const anchor = request.idKey === undefined ? address.partition : partitionOf(request.idKey);
     if (request.id === undefined || !this.#hasClaims()) this.#write(job, write, anchor);
     else
-      void this.#claim(job, request.id, anchor).then(
-        (claimed) => this.#write(job, { ...inKeyOrder(write), isClaimed: true }, claimed),
+      void this.#claim(job, request.id, { write, anchor }).then(
+        (claimed) => this.#write(job, withClaim(write, anchor, claimed), claimed),
         (error: unknown) => done(withOutcome(expected(error), false)),
       );
   }
 
   /** Returns the partition that keeps an id's receipt: `anchor`, unless a call has chosen another. @throws KvError */
-  async #claim({ address, operation }: Job, id: string, anchor: Uint8Array): Promise<Uint8Array> {
-    const { deadlineMs, trace } = operation;
+  async #claim(
+    { address: { namespace }, operation: { deadlineMs, trace } }: Job,
+    id: string,
+    { write, anchor }: { readonly write: Write; readonly anchor: Uint8Array },
+  ): Promise<Uint8Array> {
+    // A claim for a lost range would also fail the id's later calls with other keys.
+    const missing = missingQuorumOf(this.#parts.context, { namespace, partition: anchor });
+    if (missing !== undefined) throw missing;
+    const mayFree = useOf(write) === 'delete' || mayShrink(write);
     const partition = partitionOf(utf8Encode(id));
     const result = await this.step(
-      { namespace: address.namespace, partition, deadlineMs, trace },
-      { kind: 'claim', id: encodeId(id), anchor },
+      { namespace, partition, deadlineMs, trace },
+      { kind: 'claim', id: write.id, anchor, mayFree },
     );
     assert(result.kind === 'claimed', 'a claim names the anchor');
     return result.anchor;
@@ -556,8 +564,13 @@ function traceOf(
 
 function withTrace(refusal: KvError, trace: TraceView | undefined): KvError {
   if (trace === undefined) return refusal;
-  const { code, message, hints, condition, outcome } = refusal;
-  return new KvError(code, message, { hints, condition, trace: { ...trace, outcome } });
+  const { code, message, hints, condition, supersededBy, outcome } = refusal;
+  return new KvError(code, message, {
+    hints,
+    condition,
+    supersededBy,
+    trace: { ...trace, outcome },
+  });
 }
 
 function addressOf(namespace: number, key: Uint8Array): PartitionAddress {

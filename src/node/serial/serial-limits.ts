@@ -51,6 +51,8 @@ export const SERIAL_LIMITS = {
   holdMsPerPartition: 2,
   /** The longest that a reservation keeps others waiting. */
   turnMs: 1_000,
+  /** How long after a failed transaction a node tries the quorum of every decider first. */
+  doubtMs: 10_000,
   /** The time that a transaction keeps for its abort. */
   abortMs: 100,
   /** How often a large call checks on a partition that it waits for, and the silence after which it gives up. */

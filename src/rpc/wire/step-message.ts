@@ -60,7 +60,7 @@ export function writeStep(fields: FieldWriter, step: Step): FieldWriter {
     case 'lockTable':
       return fields;
     case 'claim':
-      return fields.bytes(step.id).bytes(step.anchor);
+      return fields.bytes(step.id).bytes(step.anchor).u8(Number(step.mayFree));
   }
 }
 
@@ -98,7 +98,7 @@ export function readStep(fields: FieldReader): Step {
     case 'lockTable':
       return { kind };
     case 'claim':
-      return { kind, id: fields.bytes(), anchor: fields.bytes() };
+      return { kind, id: fields.bytes(), anchor: fields.bytes(), mayFree: fields.u8() !== 0 };
   }
 }
 

@@ -75,7 +75,7 @@ const onlyFirstKey = both(
   ),
 );
 
-const noFences = inMethod(
+const noCancellations = inMethod(
   Draft.prototype,
   'receiptOf',
   (receiptOf) =>
@@ -125,7 +125,12 @@ describe('the bank catches it when', () => {
 
   it('a function that has returned without a write writes later', async () => {
     const run = { ...CALM, ...scripted('nodes 3', ...FREEZES) };
-    const found = await expectCaught({ plant: noFences, rule: 'books-differ', seeds: 5, ...run });
+    const found = await expectCaught({
+      plant: noCancellations,
+      rule: 'books-differ',
+      seeds: 5,
+      ...run,
+    });
     expect(found.violations[0]?.message).toMatch(/seat.* ended as not_applied, and was applied/);
   });
 

@@ -1,7 +1,10 @@
 import { describe, expect, it } from 'vitest';
+import type { TransactionScope } from '../../../src/client/transaction.js';
 import type { ClientRequest } from '../../../src/core/operations.js';
 import type { Condition, TransactionWrite } from '../../../src/core/transaction.js';
 import { FINISHED_FORMAT } from '../../../src/core/features.js';
+import { STATE_KEYS } from '../../../src/core/serial/state-format.js';
+import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { withLittleUpkeep } from '../../support/cluster/booted-cluster.js';
@@ -100,6 +103,44 @@ describe.each([
   });
 });
 
+it('the order of two conditions on one key does not matter', async () => {
+  const { call } = await transactionCluster();
+  await call(transact([add('n', 5)]));
+  const key = utf8Encode('n');
+  const bounds: Condition[] = [
+    { kind: 'number', key, comparison: '>=', operand: 0n },
+    { kind: 'number', key, comparison: '<=', operand: 10n },
+  ];
+  await call(transact([add('n', 1)], bounds, ID));
+  expect(await call(transact([add('n', 1)], bounds.toReversed(), ID))).toMatchObject({
+    repeated: true,
+  });
+});
+
+it('a function for another tag is refused, and not taken for a repeat', async () => {
+  const { cluster } = await transactionCluster();
+  const { client: kv } = cluster.client('c');
+  const credit = (tag: string) =>
+    kv.transaction(tag, (t) => t.add(`{${tag}}`, 1), { namespace: NAMESPACE, ...ID });
+  await cluster.run(credit('ada'));
+  expect(await cluster.failure(credit('bob'))).toMatchObject({ code: 'KV_ID_REUSED' });
+});
+
+it('a full disk stores a claim only for a call that may free space', async () => {
+  const { cluster, call, wait } = await transactionCluster();
+  await call(transact([put('old', 'x')]));
+  for (const name of ['n1', 'n2', 'n3']) cluster.machine(name).disk.setFreeBytes(200 << 20);
+  await wait(3_000);
+  const entries = (): number => cluster.machine('n1').disk.keys(SHARD_FOLDER, STATE_KEYS).length;
+  const before = entries();
+  expect(await call(transact([put('new', 'x')], [], ID))).toMatchObject({ code: 'KV_DISK_FULL' });
+  await wait(1_000);
+  expect(entries()).toBe(before);
+  expect(await call(transact([{ kind: 'delete', key: utf8Encode('old') }], [], ID))).toMatchObject({
+    kind: 'written',
+  });
+});
+
 it('a claim lasts as long as a receipt that is stored many hours after it', async () => {
   const { cluster, hooks, send, call, wait, read } = await transactionCluster();
   const pass = async (ms: number): Promise<void> => {
@@ -156,7 +197,28 @@ describe.each([
     const late = booking();
     expect(await call(commit([], [present(seat)]))).toMatchObject({ repeated: false });
     await call(transact([free]));
-    expect(await call(late, 'n2')).toMatchObject({ code: 'KV_CONDITION_FAILED' });
+    expect(await call(late, 'n2')).toMatchObject({ code: 'KV_SUPERSEDED' });
     expect(await read(seat)).toEqual([undefined]);
+  });
+
+  it('does so for a client with a slow clock, and lets that client book later', async () => {
+    const { cluster, call, wait, read, booking } = await takenSeat();
+    const { client: kv, process } = cluster.client('slow');
+    process.jumpClock(-30_000);
+    await wait(100);
+    const late = booking();
+    const book = async (t: TransactionScope): Promise<boolean> => {
+      const isFree = !(await t.get(seat)).found;
+      if (isFree) t.put(seat, 'bob');
+      return isFree;
+    };
+    const options = { namespace: NAMESPACE, ...ID };
+    const run = () =>
+      cluster.run(tag ? kv.transaction('t', book, options) : kv.transaction(book, options));
+    expect(await run()).toBe(false);
+    await call(transact([free]));
+    expect(await call(late, 'n2')).toMatchObject({ code: 'KV_SUPERSEDED' });
+    expect(await run()).toBe(true);
+    expect(await read(seat)).toEqual(['bob']);
   });
 });

@@ -1,7 +1,8 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import { tokenOf } from '../../../src/core/ring/token.js';
 import type { StepResult } from '../../../src/core/serial/steps.js';
+import { Acceptor } from '../../../src/node/serial/paxos/acceptor.js';
 import { hex32, utf8Encode } from '../../../src/stdx/bytes.js';
 import {
   absent,
@@ -57,6 +58,32 @@ describe('a transaction with a range that has no quorum', () => {
     expect(await read(healthy)).toEqual([undefined]);
   });
 
+  it('leaves its id free for a call with other keys', async () => {
+    const { call, kill, wait, lost, healthy } = await fiveNodes();
+    kill();
+    await wait(500);
+    const id = { id: healthy };
+    expect(await call(transact([add(lost, -1), add(healthy, 1)], [], id))).toMatchObject({
+      code: 'KV_UNAVAILABLE',
+    });
+    expect(await call(transact([add(healthy, 1)], [], id))).toMatchObject({ sums: [1n] });
+  });
+
+  it('locks nothing after a failure, although the voters answer without voting', async () => {
+    const { cluster, call, read, lost, healthy } = await fiveNodes();
+    const token = tokenOf(utf8Encode(lost));
+    const right = Reflect.get(Acceptor.prototype, 'handle');
+    const abstaining = vi.spyOn(Acceptor.prototype, 'handle');
+    onTestFinished(() => abstaining.mockRestore());
+    abstaining.mockImplementation(function (this: Acceptor, register, request, done) {
+      if (register.address.token === token) done(new KvError('KV_NOT_READY', 'recovering'));
+      else right.call(this, register, request, done);
+    });
+    const first = cluster.keyWhere('n1', (owners) => !owners.includes('n1'));
+    for (const key of [first, healthy]) await call(transact([add(lost, -1), add(key, 1)]), 'n2');
+    expect(await read(healthy)).toEqual([undefined]);
+  });
+
   it('locks nothing while the owners are frozen, and still count as alive', async () => {
     const { call, send, freeze, wait, read, lost, healthy } = await fiveNodes();
     freeze();
@@ -94,6 +121,25 @@ describe('after the decider was lost in mid-flight', () => {
     void send(transact([], [absent(lost), absent(healthy)]));
     await wait(50);
     expect(await call(transact([put(healthy, 'x')]), 'n2')).toMatchObject({ kind: 'written' });
+  });
+
+  it('a command that waits for a locked key holds up no transaction on its other keys', async () => {
+    const { cluster, send, call, atDecide, kill, wait, lost, healthy } = await fiveNodes();
+    const [locked, free] = [`{${healthy}}locked`, `{${healthy}}free`];
+    const other = cluster.keyWhere(
+      'n1',
+      (owners) => owners.includes('n4') && !owners.includes('n5'),
+    );
+    // The busiest partition decides, so the tag of the locked key gets an intent.
+    for (const key of ['x', 'y']) await call(transact([put(other, 'x'), put(key, 'x')]));
+    atDecide(kill);
+    void send(transact([add(lost, -1), add(locked, 1)]));
+    await wait(20);
+    void send(transact([put(locked, 'x'), put(free, 'x')]));
+    await wait(20);
+    expect(await call(transact([put(other, 'x'), put(free, 'y')]))).toMatchObject({
+      kind: 'written',
+    });
   });
 
   it('an alert counts a locked key and its error names the range, until that is back', async () => {

@@ -111,8 +111,8 @@ export function useOf(command: Command): BallotUse | undefined {
   if (transaction !== undefined)
     return transaction.writes.some(({ kind }) => kind !== 'delete') ? 'write' : 'delete';
   if (command.kind !== 'step' || command.step.kind === 'lockTable') return undefined;
-  // The write that follows a claim may be a delete, which a full disk must admit.
-  return command.step.kind === 'claim' ? 'delete' : 'finish';
+  if (command.step.kind !== 'claim') return 'finish';
+  return command.step.mayFree ? 'delete' : 'write';
 }
 
 /**

@@ -52,8 +52,8 @@ import {
 import { LockTableDraft } from '../transactions/lock-table-draft.js';
 import {
   encodeResult,
-  fenceOf,
-  fenceReceipt,
+  cancellationIn,
+  cancellationReceipt,
   isUserId,
   refusalCodeOf,
   withCall,
@@ -252,19 +252,19 @@ export class Draft {
     return { kind: 'refused', error: tooOld(ms, nowMs) };
   }
 
-  /** Returns the receipt of an id. A fence counts only for a `caller` that it rules out. */
+  /** Returns the receipt of an id. A cancellation counts only for a `caller` that it rules out. */
   receiptOf(id: Uint8Array, caller?: CallIdentity): Receipt | undefined {
     const known = this.#receipts.get(byteText(id));
     if (known === undefined || !isUserId(id)) return known;
     if (known.untilMs <= this.#basis.expiry.earliestMs()) return undefined;
-    const fence = fenceOf(known);
-    if (fence === undefined) return known;
-    return caller?.isFunction === true && !isAbove(caller.firstVersion, fence) ? known : undefined;
+    const upTo = cancellationIn(known)?.upTo;
+    if (upTo === undefined) return known;
+    return caller?.isFunction === true && !isAbove(caller.firstVersion, upTo) ? known : undefined;
   }
 
   /**
-   * Returns the receipt that a call needs, if any. A user's id always gets one. It is only a fence if
-   * the id's function wrote nothing, or will run again. A generated id needs one if the write applied,
+   * Returns the receipt that a call needs, if any. A user's id always gets one. It is only a cancellation
+   * if the id's function wrote nothing, or will run again. A generated id needs one if the write applied,
    * or if another attempt may still run and must get the same refusal.
    */
   receiptFor(
@@ -278,8 +278,13 @@ export class Draft {
       const untilMs = firstVersion.ms + SERIAL_LIMITS.retryMs;
       return isNeeded ? { id, version, hash, untilMs, result } : undefined;
     }
-    if (isFunction && (!hasWrites || refusalCodeOf(result) === 'KV_CONDITION_FAILED'))
-      return this.has('namespaceIds') ? fenceReceipt(caller, version) : undefined;
+    if (isFunction && (!hasWrites || refusalCodeOf(result) === 'KV_CONDITION_FAILED')) {
+      if (!this.has('namespaceIds')) return undefined;
+      // A call that ends here also cancels the earlier calls of clients with faster clocks. After a
+      // conflict, that would cancel its own next commit.
+      const upTo = hasWrites ? firstVersion : higherOf(firstVersion, version);
+      return cancellationReceipt(id, version, { by: firstVersion, upTo });
+    }
     const untilMs = (fromMs ?? this.latestMs()) + SERIAL_LIMITS.userIdMs;
     return { id, version, hash, untilMs, result: withCall(result, firstVersion) };
   }
@@ -475,7 +480,8 @@ export class Draft {
     const receipt = this.receiptFor(write, { version, result, hasWrites: writes.length > 0 });
     if (receipt !== undefined) this.store(receipt);
     if (isRefused) return { kind: 'refused', error: finals };
-    const untilMs = receipt === undefined || fenceOf(receipt) !== undefined ? 0 : receipt.untilMs;
+    const untilMs =
+      receipt === undefined || cancellationIn(receipt) !== undefined ? 0 : receipt.untilMs;
     return { kind: 'written', version, sums: sumsAsGiven(write, sums), untilMs, isRepeat: false };
   }
 

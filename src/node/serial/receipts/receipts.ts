@@ -3,7 +3,6 @@ import { FieldReader, FieldWriter } from '../../../core/fields.js';
 import { ballotAt, isSame } from '../../../core/serial/paxos-rules.js';
 import type { Receipt } from '../../../core/serial/serial-messages.js';
 import type { Head } from '../../../core/serial/state-format.js';
-import type { CallIdentity } from '../../../core/serial/steps.js';
 import type { ClusterSettings } from '../../../core/settings.js';
 import type { Condition, Transaction, TransactionWrite } from '../../../core/transaction.js';
 import type { HlcService } from '../../../core/version/hlc.js';
@@ -13,7 +12,7 @@ import { hash64, type Hash64 } from '../../../stdx/hash64.js';
 import { SERIAL_LIMITS } from '../serial-limits.js';
 
 const ID = { generated: 0, user: 1, claim: 2 } as const;
-const RESULT = { applied: 0, refused: 1, damaged: 2, fence: 3, claim: 4 } as const;
+const RESULT = { applied: 0, refused: 1, damaged: 2, cancellation: 3, claim: 4 } as const;
 /** Hashes are stored, so these tags and the hash key must never change. */
 const PART = {
   absent: 0,
@@ -66,25 +65,28 @@ export function anchorIn({ result }: Receipt): Uint8Array {
   return result.subarray(1);
 }
 
-/**
- * Builds the receipt of a function's commit that wrote nothing. It leaves the id free for later
- * calls, but no copy of this call or of an earlier one may apply.
- */
-export function fenceReceipt({ id, firstVersion }: CallIdentity, version: Version): Receipt {
-  const result = new FieldWriter().u8(RESULT.fence).version(firstVersion).copy();
-  // Afterwards those copies are too old to run.
-  return {
-    id,
-    version,
-    hash: FUNCTION_HASH,
-    untilMs: firstVersion.ms + SERIAL_LIMITS.retryMs,
-    result,
-  };
+/** The receipt of a function's commit that wrote nothing. It leaves the id free for later calls. */
+interface Cancellation {
+  /** The first version of the call that stored it. */
+  readonly by: Version;
+  /** No call with a first version up to this one may apply. */
+  readonly upTo: Version;
 }
 
-/** Returns the last call that a receipt rules out, if it is a fence. */
-export function fenceOf({ result }: Receipt): Version | undefined {
-  return result[0] === RESULT.fence ? new FieldReader(result.subarray(1)).version() : undefined;
+export function cancellationReceipt(
+  id: Uint8Array,
+  version: Version,
+  { by, upTo }: Cancellation,
+): Receipt {
+  const result = new FieldWriter().u8(RESULT.cancellation).version(by).version(upTo).copy();
+  // Afterwards those calls are too old to run.
+  return { id, version, hash: FUNCTION_HASH, untilMs: upTo.ms + SERIAL_LIMITS.retryMs, result };
+}
+
+export function cancellationIn({ result }: Receipt): Cancellation | undefined {
+  if (result[0] !== RESULT.cancellation) return undefined;
+  const fields = new FieldReader(result.subarray(1));
+  return { by: fields.version(), upTo: fields.version() };
 }
 
 /** Returns the time of a generated id's first attempt. */

@@ -1,19 +1,31 @@
 import { KvError } from '../../../core/errors.js';
+import { isSame } from '../../../core/serial/paxos-rules.js';
 import type { Receipt } from '../../../core/serial/serial-messages.js';
-import type { TransactionWrite } from '../../../core/transaction.js';
+import type { Condition, TransactionWrite } from '../../../core/transaction.js';
 import { compareBytes, equalBytes } from '../../../stdx/bytes.js';
-import type { Hash64 } from '../../../stdx/hash64.js';
+import { hash64, type Hash64 } from '../../../stdx/hash64.js';
 import type { Effect, Write } from '../paxos/commands.js';
-import { fenceOf, hasApplied, hashOf, resultOf } from './receipts.js';
+import { cancellationIn, FUNCTION_HASH, hasApplied, hashOf, resultOf } from './receipts.js';
+
+/**
+ * Prepares a write whose id has a claim.
+ * @param own the anchor that the call has offered, and `claimed` the one that the claim names
+ */
+export function withClaim(write: Write, own: Uint8Array, claimed: Uint8Array): Write {
+  if (!write.isFunction || equalBytes(own, claimed))
+    return { ...inKeyOrder(write), isClaimed: true };
+  // A function for another tag is another request. It must be refused, and not be taken for a repeat.
+  return { ...write, hash: hash64(own, FUNCTION_HASH), isClaimed: true };
+}
 
 /**
  * Sorts a call's writes by key, and hashes its content in that order. Its receipt then also fits a
  * repeat that lists the same conditions and writes in another order.
  */
-export function inKeyOrder(write: Write): Write {
+function inKeyOrder(write: Write): Write {
   if (write.isFunction) return write;
   const writes = write.writes.toSorted(byKey);
-  const hash = hashOf({ conditions: write.conditions.toSorted(byKey), writes });
+  const hash = hashOf({ conditions: write.conditions.toSorted(byContent), writes });
   return { ...write, writes, hash, given: write };
 }
 
@@ -26,9 +38,14 @@ export function sumsAsGiven({ writes, given }: Write, sums: readonly bigint[]): 
 
 /** Returns the effect of a call whose id has a receipt. */
 export function repeatOf(write: Write, receipt: Receipt): Effect {
-  if (fenceOf(receipt) !== undefined) {
+  const cancellation = cancellationIn(receipt);
+  if (cancellation !== undefined) {
     const message = 'a commit with the same id has ended without a write meanwhile';
-    return { kind: 'refused', error: new KvError('KV_CONDITION_FAILED', message) };
+    // Another call may only have a slow clock. If its client still waits, it sends a newer version.
+    const error = isSame(cancellation.by, write.firstVersion)
+      ? new KvError('KV_CONDITION_FAILED', message)
+      : new KvError('KV_SUPERSEDED', message, { supersededBy: cancellation.upTo });
+    return { kind: 'refused', error };
   }
   const { result, isRepeat } = resultOf(receipt, write.firstVersion);
   // A receipt from before metadata format 13 has the order of its first call.
@@ -62,6 +79,12 @@ function withOwnIndex(refusal: KvError, { conditions }: Write): KvError {
 
 function byKey(a: { readonly key: Uint8Array }, b: { readonly key: Uint8Array }): number {
   return compareBytes(a.key, b.key);
+}
+
+/** One key can have several conditions. */
+function byContent(a: Condition, b: Condition): number {
+  const hashOne = (one: Condition): number => hashOf({ conditions: [one], writes: [] }).lo;
+  return byKey(a, b) || hashOne(a) - hashOne(b);
 }
 
 function additionsIn(writes: readonly TransactionWrite[]): TransactionWrite[] {

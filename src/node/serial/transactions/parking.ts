@@ -86,7 +86,8 @@ export class Parking<T extends Parkable> {
         earlier.kind === 'scan'
           ? step.part.writes.length > 0
           : keysUsedBy(earlier).some((key) => keys.has(byteText(key)));
-      if (isShared) return blocker;
+      // Nor does it wait behind a command that cannot go on.
+      if (isShared && !this.#resolver.isStuck(this.#place, blocker)) return blocker;
     }
     return undefined;
   }

@@ -83,6 +83,11 @@ export class Resolver {
     }
   }
 
+  /** Whether an intent cannot be ended now, because its decider has no quorum. @throws KvError */
+  isStuck(place: PartitionId, intent: Intent): boolean {
+    return lostDeciderOf(this.#parts.context, place, intent) !== undefined;
+  }
+
   /** Ends the intents that a partition has now. @throws KvError */
   async endIntents(place: PartitionId): Promise<void> {
     const { clock } = this.#parts.context;

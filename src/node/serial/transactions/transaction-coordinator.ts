@@ -1,4 +1,4 @@
-import { KvError } from '../../../core/errors.js';
+import { expected, KvError } from '../../../core/errors.js';
 import { formatVersion } from '../../../core/version/version.js';
 import { byteText } from '../../../stdx/byte-text.js';
 import {
@@ -43,6 +43,8 @@ export class TransactionCoordinator {
   /** How often each partition took part, in this period and the one before. */
   #uses = [new Map<string, number>(), new Map<string, number>()] as const;
   #usesSinceMs = 0;
+  /** Until this monotonic time, no decider is trusted to have a quorum. */
+  #doubtsUntilMs = 0;
 
   constructor(parts: AttemptParts, counters: SerialMetrics['transactions']) {
     this.#parts = parts;
@@ -98,7 +100,9 @@ export class TransactionCoordinator {
       const holdMs = Math.max(0, Math.floor(Math.min(wantedMs, leftMs / 2)));
       const fromMs = expiry.isUnconfirmed() ? undefined : expiry.latestMs();
       const plan = { anchor, decider, holdMs, fromMs, passedMs };
-      const end = await new TransactionAttempt(this.#parts, call, plan).run();
+      const end = await new TransactionAttempt(this.#parts, call, plan)
+        .run()
+        .catch(this.#noteFailure);
       if (end.kind !== 'aborted') return { end, fromMs };
       this.#counters.aborted.inc();
       passedMs = Math.max(passedMs, end.passedMs);
@@ -128,19 +132,28 @@ export class TransactionCoordinator {
       const answering = answeringVotersOf(context, place);
       const missing = answering === 'too few' ? missingQuorumOf(context, place) : undefined;
       if (missing !== undefined) throw missing;
-      return answering === 'too few' || (answering === 'quorum' && participant === decider);
+      if (participant !== decider) return answering === 'too few';
+      return answering !== 'all' || context.clock.monotonicMs() < this.#doubtsUntilMs;
     });
     if (doubtful.length === 0) return;
     const deadlineMs = stepDeadlineMs(task, context.clock.monotonicMs());
     await eachPartition(doubtful, async ({ partition }) => {
       await resolver.lockTableOf({ namespace, partition, deadlineMs, trace }).catch(failAsWrite);
-    });
+    }).catch(this.#noteFailure);
   }
+
+  /** Voters can answer without voting, as after a lost disk. Only a failure shows that. */
+  readonly #noteFailure = (error: unknown): never => {
+    const { code, outcome } = expected(error);
+    if (code === 'KV_UNAVAILABLE' || outcome === 'unknown')
+      this.#doubtsUntilMs = this.#parts.context.clock.monotonicMs() + SERIAL_LIMITS.doubtMs;
+    throw error;
+  };
 
   /** Chooses the only participant that writes, or else the busiest, because the decider locks nothing. */
   #deciderOf(call: CrossCall): Participant {
     const { namespace, participants, write } = call;
-    // A function that wrote nothing stores only its fence, and the anchor needs no outcome for that.
+    // A function that wrote nothing stores only a cancellation, and the anchor needs no outcome for that.
     if (write !== undefined && onlyReads(call)) return participants[0]!;
     const busiest = this.#countUses(namespace, participants);
     const writers = participants.filter(({ writes }) => writes.length > 0);

@@ -108,7 +108,7 @@ const STEPS = [
   { kind: 'resolve', attempt: version, version, outcome, above: ballot },
   { kind: 'forget', attempt: version },
   { kind: 'lockTable' },
-  { kind: 'claim', id: receipt.id, anchor: key },
+  { kind: 'claim', id: receipt.id, anchor: key, mayFree: true },
 ] as const;
 const STEP_RESULTS = [
   { kind: 'held', version, report, snapshot },
