@@ -49,10 +49,10 @@ export interface TransactRequest extends ClientWrite, Transaction {
   /** An earlier attempt had an unknown outcome, so even a refusal is stored under the id. */
   readonly isRetry?: boolean | undefined;
   /**
-   * The id stands for a function whose attempts may differ, and is kept in this key's partition. A
-   * failed condition, or a commit without writes, does not use it up.
+   * The id stands for a function whose attempts may differ, and offers this key's partition as its
+   * anchor. A failed condition, or a commit without writes, does not use it up.
    */
-  readonly idKey?: Uint8Array | undefined;
+  readonly anchorKey?: Uint8Array | undefined;
   /** The age of the snapshot's turn, which this request ends. */
   readonly turn?: Version | undefined;
 }
@@ -226,15 +226,15 @@ const KEYS_IN_TIMEOUT = 128;
 const MS_PER_KEY = 4;
 
 /** Whether a request has keys in several partitions. */
-export function isWide(request: ClientRequest): boolean {
+export function spansPartitions(request: ClientRequest): boolean {
   if (request.kind !== 'transact' && request.kind !== 'snapshot') return false;
   const own = partitionOf(request.key);
   const isOther = (key: Uint8Array): boolean =>
     key !== request.key && !equalBytes(partitionOf(key), own);
   if (request.kind === 'snapshot') return request.keys.some(isOther);
-  const { conditions, writes, idKey = request.key } = request;
+  const { conditions, writes, anchorKey = request.key } = request;
   return (
-    isOther(idKey) ||
+    isOther(anchorKey) ||
     conditions.some(({ key }) => isOther(key)) ||
     writes.some(({ key }) => isOther(key))
   );
@@ -247,14 +247,17 @@ export function transactionMs(request: ClientRequest): number {
     request.kind === 'snapshot'
       ? request.keys.length
       : request.conditions.length + request.writes.length;
-  return count > KEYS_IN_TIMEOUT && isWide(request) ? MS_PER_KEY * (count - KEYS_IN_TIMEOUT) : 0;
+  return count > KEYS_IN_TIMEOUT && spansPartitions(request)
+    ? MS_PER_KEY * (count - KEYS_IN_TIMEOUT)
+    : 0;
 }
 
 /** Counts the bytes of a request's keys, values and context. */
 export function payloadBytes(request: ClientRequest): number {
   if (request.kind === 'snapshot') return request.keys.reduce((sum, key) => sum + key.length, 0);
   if (!isWrite(request)) return request.key.length + (request.etag?.length ?? 0);
-  if (request.kind === 'transact') return transactionBytes(request) + (request.idKey?.length ?? 0);
+  if (request.kind === 'transact')
+    return transactionBytes(request) + (request.anchorKey?.length ?? 0);
   const valueBytes = request.kind === 'put' ? request.value.length : 0;
   return request.key.length + valueBytes + (request.context?.length ?? 0);
 }

@@ -86,9 +86,9 @@ export function isCounter(number: bigint): boolean {
 export function firstKeyOf({
   conditions,
   writes,
-  idKey,
-}: Transaction & { readonly idKey?: Uint8Array | undefined }): Uint8Array {
-  return (conditions[0] ?? writes[0])?.key ?? idKey ?? new Uint8Array(0);
+  anchorKey,
+}: Transaction & { readonly anchorKey?: Uint8Array | undefined }): Uint8Array {
+  return (conditions[0] ?? writes[0])?.key ?? anchorKey ?? new Uint8Array(0);
 }
 
 /** Counts the bytes of a transaction's keys and values. */
@@ -103,14 +103,19 @@ export function transactionBytes({ conditions, writes }: Transaction): number {
 export function transactionRefusal(
   transaction: Transaction & {
     readonly id: string | undefined;
-    readonly idKey?: Uint8Array | undefined;
+    readonly anchorKey?: Uint8Array | undefined;
   },
   valueBytesMax?: number,
 ): KvError | undefined {
-  const { conditions, writes, id, idKey } = transaction;
-  const parts = [...conditions, ...writes, ...(idKey === undefined ? [] : [{ key: idKey }])];
+  const { conditions, writes, id, anchorKey } = transaction;
+  const parts = [
+    ...conditions,
+    ...writes,
+    ...(anchorKey === undefined ? [] : [{ key: anchorKey }]),
+  ];
   if (parts.length === 0) return badUsage('the transaction is empty: add a condition or a write');
-  if (idKey !== undefined && id === undefined) return badUsage('an id key needs an id: add one');
+  if (anchorKey !== undefined && id === undefined)
+    return badUsage('an id key needs an id: add one');
   if (Math.max(conditions.length, writes.length) > TRANSACTION_KEYS_MAX)
     return badUsage(
       `a transaction can have at most ${TRANSACTION_KEYS_MAX} conditions and ${TRANSACTION_KEYS_MAX} writes; this one has ${conditions.length} and ${writes.length}`,

@@ -70,9 +70,9 @@ export function commitRequest(
   request: TransactRequest,
   { tag, turn }: { readonly tag: Uint8Array | undefined; readonly turn: Version | undefined },
 ): TransactRequest {
-  const idKey = request.id === undefined ? undefined : (tag ?? utf8Encode(request.id));
+  const anchorKey = request.id === undefined ? undefined : (tag ?? utf8Encode(request.id));
   const { conditions, writes } = request;
-  return { ...request, key: firstKeyOf({ conditions, writes, idKey }), idKey, turn };
+  return { ...request, key: firstKeyOf({ conditions, writes, anchorKey }), anchorKey, turn };
 }
 
 export interface SnapshotQuery extends Pick<SnapshotRequest, 'keys' | 'turn'> {

@@ -1,6 +1,6 @@
 import { murmur3_x86_32 } from '../../stdx/murmur3.js';
 import {
-  isWide,
+  spansPartitions,
   isWrite,
   payloadBytes,
   type ClientRequest,
@@ -59,7 +59,8 @@ export class HotSketch {
     const heat = this.#add(operation, 1 + loadOf(payloadBytes(request)));
     const changes = request.kind === 'transact' ? request.writes.length > 0 : isWrite(request);
     tally(heat, changes, isForwarded);
-    if (request.kind === 'transact' && isWide(request)) this.#countOthers(request, isForwarded);
+    if (request.kind === 'transact' && spansPartitions(request))
+      this.#countOthers(request, isForwarded);
     return heat;
   }
 

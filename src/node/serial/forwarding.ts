@@ -2,7 +2,12 @@ import { KvError, type ErrorCode } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { DataReply } from '../../core/messages.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
-import { isWide, isWrite, type ClientRequest, type ClientResult } from '../../core/operations.js';
+import {
+  spansPartitions,
+  isWrite,
+  type ClientRequest,
+  type ClientResult,
+} from '../../core/operations.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
 import type { Step, StepResult } from '../../core/serial/steps.js';
 import { OperationTimer } from '../routing/operation-timers.js';
@@ -55,7 +60,7 @@ export function forwardingOf(
   const { request, address, avoidsSelf } = query;
   const isWaiting =
     request.kind === 'transact'
-      ? request.isRetry === true && isWide(request)
+      ? request.isRetry === true && spansPartitions(request)
       : request.kind === 'snapshot' && request.turn !== undefined;
   const route = ownerOf(parts, namespace, { address, avoidsSelf, isWaiting });
   if (route === undefined) return undefined;

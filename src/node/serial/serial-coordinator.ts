@@ -3,7 +3,7 @@ import { isAvailable } from '../../core/features.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import {
-  isWide,
+  spansPartitions,
   isWrite,
   type ClientRequest,
   type ClientResult,
@@ -220,7 +220,10 @@ export class SerialCoordinator {
   #coordinate(address: PartitionAddress, operation: SerialOperation, caller: Caller): void {
     const { request } = operation;
     const { done } = caller;
-    if (request.kind === 'snapshot' && (isWide(request) || (request.turn?.holdMs ?? 0) > 0)) {
+    if (
+      request.kind === 'snapshot' &&
+      (spansPartitions(request) || (request.turn?.holdMs ?? 0) > 0)
+    ) {
       this.#answer(operation, this.#readAcross(address, operation, request), done);
       return;
     }
@@ -237,7 +240,8 @@ export class SerialCoordinator {
       return;
     }
     const write = command;
-    const anchor = request.idKey === undefined ? address.partition : partitionOf(request.idKey);
+    const anchor =
+      request.anchorKey === undefined ? address.partition : partitionOf(request.anchorKey);
     if (request.id === undefined || !this.#hasClaims()) this.#write(job, write, anchor);
     else
       void this.#claim(job, request.id, { write, anchor }).then(
@@ -267,7 +271,7 @@ export class SerialCoordinator {
 
   #write(job: Job, write: Write, anchor: Uint8Array): void {
     const { address, operation, done } = job;
-    if (isWide(operation.request) || !equalBytes(anchor, address.partition))
+    if (spansPartitions(operation.request) || !equalBytes(anchor, address.partition))
       this.#answer(operation, this.#writeAcross(job, write, anchor), done);
     else this.#runHere(job, write);
   }
@@ -466,7 +470,7 @@ export class SerialCoordinator {
     const { conditions, writes } = transaction;
     const id = encodeId(userIdOf(request) ?? first);
     const isRetry = request.kind === 'transact' && request.isRetry === true;
-    const isFunction = request.kind === 'transact' && request.idKey !== undefined;
+    const isFunction = request.kind === 'transact' && request.anchorKey !== undefined;
     return {
       kind: 'write',
       conditions,

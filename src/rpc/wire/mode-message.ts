@@ -36,7 +36,7 @@ type Read = Extract<ClientResult, { readonly kind: 'read' }>;
 type Written = Extract<ClientResult, { readonly kind: 'written' }>;
 type TransactFields = Pick<
   TransactRequest,
-  'key' | 'conditions' | 'writes' | 'id' | 'isRetry' | 'idKey' | 'turn'
+  'key' | 'conditions' | 'writes' | 'id' | 'isRetry' | 'anchorKey' | 'turn'
 >;
 
 const EMPTY = new Uint8Array(0);
@@ -47,7 +47,7 @@ export function encodeTransaction({
   writes,
   id,
   isRetry,
-  idKey,
+  anchorKey,
   turn,
 }: Pick<TransactFields, 'conditions' | 'writes'> & Partial<TransactFields>): Uint8Array {
   return Transaction.encode({
@@ -65,7 +65,7 @@ export function encodeTransaction({
     })),
     id,
     retry: isRetry,
-    idKey,
+    idKey: anchorKey,
     turn: turn && versionToBytes(turn),
   }).finish();
 }
@@ -183,14 +183,14 @@ export function withExpiry<const T extends Lifetime>(
 export function transactionFromMessage(message: Transaction | undefined): TransactFields {
   const conditions = message?.conditions.map(checkedCondition) ?? [];
   const writes = message?.writes.map(checkedWrite) ?? [];
-  const { idKey, turn } = message ?? {};
+  const { idKey: anchorKey, turn } = message ?? {};
   return {
-    key: firstKeyOf({ conditions, writes, idKey }),
+    key: firstKeyOf({ conditions, writes, anchorKey }),
     conditions,
     writes,
     id: message?.id,
     ...(message?.retry === true ? { isRetry: true } : {}),
-    ...(idKey && { idKey }),
+    ...(anchorKey && { anchorKey }),
     ...(turn && { turn: versionOf(turn) }),
   };
 }

@@ -14,7 +14,7 @@ export class SessionWindow {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   #sinceMs: number;
   #receivedBytes = 0;
-  #isWide = false;
+  #spansPartitions = false;
 
   constructor(call: object, clock: Pick<Clock, 'monotonicMs'>) {
     this.#call = call;
@@ -24,12 +24,12 @@ export class SessionWindow {
 
   received(bytes: number): void {
     this.#receivedBytes += bytes;
-    if (this.#isWide || this.#receivedBytes < WINDOW_BYTES) return;
+    if (this.#spansPartitions || this.#receivedBytes < WINDOW_BYTES) return;
     const nowMs = this.#clock.monotonicMs();
-    this.#isWide = nowMs - this.#sinceMs <= FAST_MS;
+    this.#spansPartitions = nowMs - this.#sinceMs <= FAST_MS;
     this.#sinceMs = nowMs;
     this.#receivedBytes = 0;
-    if (this.#isWide) this.#widen();
+    if (this.#spansPartitions) this.#widen();
   }
 
   #widen(): void {

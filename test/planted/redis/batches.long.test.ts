@@ -1,6 +1,6 @@
 import { it, vi } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
-import { isWide } from '../../../src/core/operations.js';
+import { spansPartitions } from '../../../src/core/operations.js';
 import type { CallerAccess } from '../../../src/env/caller-access.js';
 import { PauseWatch } from '../../../src/measures/pause-watch.js';
 import { NodeLogins } from '../../../src/node/login/node-logins.js';
@@ -116,7 +116,7 @@ it.each([
 
 /** A transaction across partitions writes its keys one after the other. */
 const splitsWrites = inExecute((right) => (request, remainingMs, done) => {
-  if (request.kind !== 'transact' || !isWide(request) || request.writes.length < 2) {
+  if (request.kind !== 'transact' || !spansPartitions(request) || request.writes.length < 2) {
     right(request, remainingMs, done);
     return;
   }

@@ -176,7 +176,7 @@ describe.each([
     const commit = (writes: TransactionWrite[], conditions: Condition[]): ClientRequest => {
       const ms = Math.floor(stage.cluster.machine('n1').clock.wallMs());
       const version = { ms, logical: calls++, writerHi: 1 << 20, writerLo: 1 };
-      return transact(writes, conditions, { idKey: utf8Encode(tag ?? ID.id), version, ...ID });
+      return transact(writes, conditions, { anchorKey: utf8Encode(tag ?? ID.id), version, ...ID });
     };
     return { ...stage, commit, booking: () => commit([put(seat, 'ada')], [absent(seat)]) };
   }
