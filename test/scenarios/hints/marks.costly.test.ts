@@ -41,6 +41,11 @@ async function missOn(keys: readonly string[]): Promise<void> {
 it.each(['returns', 'is up already'])(
   'an idle cluster repairs the slots of many namespaces within seconds if their owner %s',
   async (owner) => {
+    // The simulator's short repair cycle would keep the cluster busy.
+    cluster = await BootedCluster.of(4, 11, (one) => {
+      one.startOptions = { repairCycleMs: 86_400_000 };
+    });
+    await put('n1', 'before');
     const names = ['a', 'b', 'c', 'd', 'e'];
     for (const name of names) await addNamespace(cluster, { name, mode: 'lww' });
     await cluster.scheduler.advance(120_000);

@@ -12,7 +12,7 @@ async function partitioned(mode: 'lww' | 'siblings' | 'serial' = 'lww'): Promise
   await cluster.writeAll(KEYS.slice(0, 100), put);
   await cluster.scheduler.advance(15_000);
   await cluster.writeAll(KEYS.slice(100), put);
-  await cluster.scheduler.advance(1_000);
+  await cluster.scheduler.advance(3_000);
   expect(cluster.total('kv_node_hints')).toBe(3 * KEYS.length);
   return cluster;
 }

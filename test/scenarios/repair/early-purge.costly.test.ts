@@ -309,7 +309,8 @@ it('a request id outlasts the purge of its key and its head, also on new owners'
   await cluster.change('n1', { action: 'commit' });
   await cluster.planEnds();
   expect(await add()).toMatchObject({ repeated: true });
-  for (const name of ['n4', 'n5']) expect(stateOn(name, 'receipt')).toBe(1);
+  // One is the key's, and the other makes the id hold in the whole namespace.
+  for (const name of ['n4', 'n5']) expect(stateOn(name, 'receipt')).toBe(2);
 });
 
 it('a cancelled restore holds the purge back, so that it can be resumed', async () => {
