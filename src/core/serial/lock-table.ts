@@ -19,7 +19,7 @@ export interface Attempt {
 
 /** Who holds an intent, and how it can be ended. */
 export interface Holder extends Attempt {
-  /** After this time, whoever waits for the intent aborts its attempt. */
+  /** Once the intent has been held for so long, whoever waits for it aborts its attempt. */
   readonly holdMs: number;
   readonly coordinator: NodeId;
   /** The partition that commits. Undefined for a reservation, which anybody may drop. */
@@ -128,7 +128,7 @@ export function isSameIntent(a: Intent, b: Intent | undefined): boolean {
   return b !== undefined && compareVersions(a.version, b.version) === 0;
 }
 
-/** Orders attempts by who wins a conflict. Those of one call must not wait for each other. */
+/** Orders attempts by who wins a conflict. Those of one call have the same age, so the earlier one wins. */
 export function compareAttempts(a: Attempt, b: Attempt): number {
   return compareVersions(a.age, b.age) || compareVersions(a.attempt, b.attempt);
 }

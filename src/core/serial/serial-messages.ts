@@ -117,7 +117,10 @@ type PartitionStep =
   | ({ readonly kind: 'accept' } & OpenProposal)
   /** A prepare and an accept in one request. */
   | ({ readonly kind: 'offer'; readonly basis: OfferBasis } & OpenProposal)
-  /** The vote that completes a quorum. The proposal is then decided, so the replica commits it at once. */
+  /**
+   * The vote that completes a quorum. The proposal is then decided, so the replica commits it at once.
+   * This is not a transaction's step `decide`.
+   */
   | ({ readonly kind: 'decide' } & OpenProposal)
   /**
    * Tells a replica that a proposal is decided. `proposal` carries the content for a replica that

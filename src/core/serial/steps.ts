@@ -9,9 +9,9 @@ import type { Receipt } from './receipt.js';
 export interface CallIdentity {
   readonly id: Uint8Array;
   readonly hash: Hash64;
-  /** The version of the call's first attempt. Its retries share it; a repeat has another. */
+  /** The version with which the call was first sent. Its copies share it; a repeat has another. */
   readonly firstVersion: Version;
-  /** Another attempt may still be running, so even a refusal must be stored under the id. */
+  /** Another copy may still be running, so even a refusal must be stored under the id. */
   readonly isRetry: boolean;
   /** The id stands for a function, which runs again if a condition fails. */
   readonly isFunction: boolean;
@@ -26,7 +26,7 @@ export interface Part extends Transaction {
   readonly keysOnly: boolean;
   /** Set in the anchor, which keeps the call's receipt. */
   readonly call: CallIdentity | undefined;
-  /** Set outside the anchor, if the user's id has a claim. */
+  /** The user's id, outside the anchor. A receipt from before its claim may be in any participant. */
   readonly claimedId?: Uint8Array | undefined;
   /** The age of the reservations that the part replaces. */
   readonly turn: Version | undefined;
@@ -46,7 +46,10 @@ export type Step =
       /** The call may free space, so a full disk admits its claim. */
       readonly mayFree: boolean;
     }
-  /** Stores an intent or a reservation. `mayWound` is false if the attempt holds nothing else. */
+  /**
+   * Stores an intent or a reservation. With `mayWound`, it aborts a younger attempt that blocks it.
+   * A reservation of a single partition holds nothing else, so it can wait instead.
+   */
   | ({ readonly kind: 'intend'; readonly part: Part; readonly mayWound: boolean } & Holder)
   /** Ends the attempt in its decider, unless it has been aborted. */
   | ({
@@ -65,7 +68,7 @@ export type Step =
     } & Attempt)
   /** Aborts the attempt in its decider, unless it has ended. */
   | { readonly kind: 'abort'; readonly attempt: Version }
-  /** Removes the attempt's intent, if it has `version`. With an outcome, it applies the intent. */
+  /** Removes the attempt's intent, unless `version` names another. With an outcome, it applies the intent. */
   | {
       readonly kind: 'resolve';
       readonly attempt: Version;
@@ -97,7 +100,7 @@ export type StepResult =
       /** The names of the replicas that voted. */
       readonly acks: readonly string[];
     }
-  /** The anchor has the call's receipt. */
+  /** The participant already has a receipt under the call's id. */
   | { readonly kind: 'repeated'; readonly receipt: Receipt; readonly acks: readonly string[] }
   /** `passedMs` is the expiry that ended the attempt, or 0. */
   | { readonly kind: 'aborted'; readonly passedMs: number }

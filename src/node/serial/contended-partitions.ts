@@ -4,7 +4,7 @@ import { LruCache } from '../../stdx/lru-cache.js';
 import { nameOf } from './paxos/registers.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
 
-/** The partitions in which this node recently lost a ballot to another coordinator. */
+/** The partitions in which this node recently lost a ballot to another coordinator, or met a lock. */
 export class ContendedPartitions {
   readonly #clock: Clock;
   /** When each entry expires, in monotonic time. */

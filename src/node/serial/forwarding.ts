@@ -45,7 +45,7 @@ interface Owner {
 
 interface ForwardingQuery {
   readonly address: PartitionAddress;
-  /** This node's disk hangs, so its ballots would lose to all others. */
+  /** This node's disk hangs, so its ballots would lose to all others. For a step, also: it is no voter. */
   readonly avoidsSelf: boolean;
   /** The request probably waits for a lock already, and must meet its other copies. */
   readonly isWaiting?: boolean;
@@ -73,9 +73,9 @@ export function forwardingOf(
 /**
  * Chooses the owner that should coordinate a request, or returns undefined if this node does.
  *
- * A request goes to the first live owner in the home data centre. Without a home, it goes to the
- * first of all owners, but only after a lost ballot, while it waits for a lock, or while this node's disk hangs. Rival
- * coordinators then share one queue, and stop cancelling each other's ballots.
+ * A node outside the home data centre always chooses the first live owner in the home. Any other node
+ * chooses the first live voter only if the partition is contended, or for `isWaiting` or `avoidsSelf`.
+ * Rival coordinators then share one queue, and stop cancelling each other's ballots.
  * @throws KvError
  */
 export function ownerOf(
@@ -116,7 +116,7 @@ export function isFailure(result: unknown): result is KvError {
 
 /**
  * Runs a forwarded request, and runs it again if its coordinator falls silent. A failure waits for
- * both attempts, because the other may still apply.
+ * both copies, because the other may still apply.
  */
 export function hedgeForward<T>(
   { context: { router, timers, clock, hedging, hlc, metadata } }: ProposerParts,

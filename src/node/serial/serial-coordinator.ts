@@ -137,7 +137,7 @@ export class SerialCoordinator {
     const first = (end: Done): void => {
       this.#forward({ namespace, address, ...route }, repeatable, end);
     };
-    // A second attempt finds a new route, which avoids the owner that has fallen silent.
+    // A second copy finds a new route, which avoids the owner that has fallen silent.
     const again = (end: Done): void => {
       this.execute(namespace, repeatable, end);
     };
@@ -358,7 +358,7 @@ export class SerialCoordinator {
     await this.#resolver.endIntents({ namespace, partition });
   }
 
-  /** Ends a partition's outcomes up to `dueMs` and its intents, and settles it. @throws KvError */
+  /** Ends a partition's intents, and its outcomes up to `dueMs`. Then settles it. @throws KvError */
   async finish(namespace: number, partition: Uint8Array, dueMs: number): Promise<void> {
     const areGone = await this.#resolver.endOutcomes({ namespace, partition }, dueMs);
     await this.endIntents(namespace, partition);
@@ -541,7 +541,7 @@ export class SerialCoordinator {
   }
 }
 
-/** Keeps a failure from hiding that an earlier attempt may still apply. */
+/** Keeps a failure from hiding that an earlier copy may still apply. */
 function afterAttempt(mayApply: boolean, done: Done): Done {
   return (result) => {
     const hidesProposal = mayApply && isFailure(result) && result.outcome !== 'unknown';

@@ -2,7 +2,7 @@ const MIB = 1024 * 1024;
 
 /** Limits of serial namespaces. Sizes are in bytes, times in milliseconds. */
 export const SERIAL_LIMITS = {
-  /** How long a retry is recognised by the client library's id, and by a user's. */
+  /** How long a retry is recognised by a generated id, and by a user's. */
   retryMs: 10 * 60_000,
   userIdMs: 24 * 3_600_000,
   /** A head keeps no receipt of an id that is further ahead of it. That bounds what a corrupt head loses. */
@@ -18,7 +18,7 @@ export const SERIAL_LIMITS = {
   /** The longest wait between two quick ballots, and the age of a request that halves its wait. */
   backoffMs: 200,
   seniorityMs: 100,
-  /** How long a node forwards a partition's operations after a lost ballot, and for how many. */
+  /** How long a partition stays contended after a lost ballot or a lock, and how many a node remembers. */
   contendedMs: 2_000,
   contendedPartitions: 4_096,
   /** How long a node passes over an owner that has failed a forwarded operation, and how many. */
@@ -46,12 +46,12 @@ export const SERIAL_LIMITS = {
   lockTablesBytes: 64 * MIB,
   /** The largest state that a replica sends. With a lock table, it may otherwise not fit a frame. */
   stateBytes: 15 * MIB,
-  /** How long the first attempt of a transaction may keep others waiting. Each retry doubles it. */
+  /** How long the first attempt of a transaction may keep others waiting. Each further attempt doubles it. */
   holdMs: 200,
   holdMsPerPartition: 2,
   /** The longest that a reservation keeps others waiting. */
   turnMs: 1_000,
-  /** How long after a failed transaction a node tries the quorum of every decider first. */
+  /** How long after a failed transaction a node tests the quorum of every decider first. */
   doubtMs: 10_000,
   /** The time that a transaction keeps for its abort. */
   abortMs: 100,
@@ -59,8 +59,9 @@ export const SERIAL_LIMITS = {
   frozen: { pollMs: 250, silentMs: 1_500 },
   /** The first and the longest pause between two questions about an intent. */
   askMs: { firstMs: 5, maxMs: 50 },
-  /** Concurrent steps of one transaction, and answered transactions whose intents a node resolves. */
+  /** Concurrent steps of one transaction. */
   stepsAtOnce: 256,
+  /** Ended attempts whose intents a node resolves in the background at once. */
   releases: 4_096,
   /** The period and the number of partitions whose uses are counted to choose a decider. */
   uses: { periodMs: 1_000, partitions: 4_096 },
@@ -74,7 +75,7 @@ export const SERIAL_LIMITS = {
   /** Size of a page of state that is listed or swept. */
   pageEntries: 512,
   pageBytes: 256 * 1024,
-  /** The most pages in one step of the receipt sweep. Their removals fit the background queue. */
+  /** The most pages that the receipt sweep handles at once. Their removals fit the background queue. */
   sweepPages: 16,
   /** The longest pause between sweeps of receipts. A shorter grace period caps it. */
   receiptSweepMs: 5 * 60_000,

@@ -30,7 +30,7 @@ export interface UpkeepParts
 
 interface Sweep {
   readonly pacer: Pacer;
-  /** The number of pages that the next step reads. */
+  /** The number of pages to read next. */
   readonly pages: () => number;
   readonly step: (entries: readonly KeyValue[]) => Promise<unknown>;
 }
@@ -39,7 +39,10 @@ interface Sweep {
 export class Upkeep {
   readonly #parts: UpkeepParts;
   readonly #headPace: UpkeepPacer;
-  /** The newest entry that each lock table had at some moment. Any up to it is abandoned if it stays. */
+  /**
+   * When each lock table was last noted, and the time of its newest entry then. An entry up to that
+   * time counts as abandoned if it stays for long.
+   */
   readonly #lockTablesSeen = new WeakMap<
     Register,
     { readonly newestMs: number; readonly sinceMs: number }

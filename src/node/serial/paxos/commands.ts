@@ -88,7 +88,7 @@ export function keysUsedBy(command: Command): readonly Uint8Array[] {
   return keysReadBy(command).concat(transactionIn(command)?.writes.map(({ key }) => key) ?? NONE);
 }
 
-/** Returns the ids whose receipts a step needs. Any id also makes a full disk refuse its prepare. */
+/** Returns the ids whose receipts a step needs. A full disk may refuse a prepare with ids, unless its use is `finish`. */
 export function idsOf(step: Step): readonly Uint8Array[] {
   if (step.kind === 'abort') return [encodeId(step.attempt)];
   if (step.kind === 'claim') return [claimIdOf(step.id), step.id];

@@ -265,7 +265,7 @@ export class Draft {
   /**
    * Returns the receipt that a call needs, if any. A user's id always gets one. It is only a cancellation
    * if the id's function wrote nothing, or will run again. A generated id needs one if the write applied,
-   * or if another attempt may still run and must get the same refusal.
+   * or if another copy may still run and must get the same refusal.
    */
   receiptFor(
     caller: CallIdentity,

@@ -24,7 +24,7 @@ interface RegisterState extends AcceptorState {
   readonly lockTable: Uint8Array | undefined;
 }
 
-/** A lock table keeps its register in memory, so a small one counts for that. */
+/** The bytes that a lock table counts for. Even a small one keeps its whole register in memory. */
 function chargeOf(lockTable: Uint8Array | undefined): number {
   return lockTable === undefined ? 0 : Math.max(1024, lockTable.length);
 }

@@ -91,7 +91,7 @@ export class Round implements BallotVoters {
   #poll: Poll | undefined;
   #states: DraftBasis['states'] = [];
   #isAlone = false;
-  /** Runs when this node's replica has answered `decide`. */
+  /** Runs when this node's replica has answered the Paxos request `decide`. */
   #afterOwnVote: (() => void) | undefined;
   #predecessor: Promise<Proposal | undefined> | undefined;
 
@@ -508,7 +508,7 @@ export class Round implements BallotVoters {
     });
   }
 
-  /** Begins a step in each trace, and returns a callback that ends them. */
+  /** Begins an entry in each trace, and returns a callback that ends them. */
   #beginTraceSteps(nodeId: NodeId, { kind }: PartitionRequest, done: OnWriteReply): OnWriteReply {
     const { traces } = this.#task;
     const steps = traces.map((trace) => trace.begin(this.context.router.nameOf(nodeId), kind));

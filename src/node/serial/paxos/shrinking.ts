@@ -26,7 +26,10 @@ export function recordsBefore(command: Command, draft: Draft): RecordsBefore {
   return { command, records: new Map(writes.map(({ key }) => [key, draft.recordOf(key)])) };
 }
 
-/** Whether each value that a command has written since, or locked for writing, is shorter or ends sooner, and is neither longer nor later. */
+/**
+ * Whether every value that a command has written, or put into an intent, has shrunk. A value shrinks
+ * if it gets shorter or expires sooner, and neither its length nor its life grows.
+ */
 export function onlyShrinks({ command, records }: RecordsBefore, draft: Draft): boolean {
   const step = stepOf(command);
   const intent = step?.kind === 'intend' ? draft.lockTable.intentOf(step.attempt) : undefined;

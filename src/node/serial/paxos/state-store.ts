@@ -73,7 +73,7 @@ export class StateStore {
   }
 
   /**
-   * Waits for upkeep's turn on a full disk, and returns whether it has come. A sweep must not wait
+   * Waits for a full disk to admit upkeep, and returns whether it has. A sweep must not wait
    * inside a partition's register, where it would hold up clients.
    */
   async awaitTurn(): Promise<boolean> {

@@ -5,7 +5,7 @@ const BUCKETS = 16_384;
 
 /**
  * Proves without a disk read that a generated id has no receipt entry on this replica. Such an id holds
- * the time of its first attempt, which for a new request is later than that of any stored id in its
+ * the time when it was first sent, which for a new request is later than that of any stored id in its
  * hash bucket. A wrong clock only costs reads.
  */
 export class ReceiptFilter {

@@ -48,7 +48,7 @@ export class ReceiptSweep {
   }
 
   /**
-   * Returns the pages for the next step. A step takes as long as a write, so with a fixed size the
+   * Returns how many pages to sweep next. Any number takes as long as a write, so with a fixed one the
    * sweep would fall behind under load.
    */
   nextPages(): number {

@@ -30,7 +30,7 @@ const HASH_KEY: Hash64 = { hi: 0, lo: 0 };
 export const NO_RECEIPTS: readonly Receipt[] = [];
 const NO_SUMS = Uint8Array.of(RESULT.applied, 0, 0);
 
-/** Encodes a user's id, or the version of a request's first attempt. */
+/** Encodes a user's id, or a generated one: the version with which a request was first sent. */
 export function encodeId(id: string | Version): Uint8Array {
   const fields = new FieldWriter();
   return (
@@ -89,7 +89,7 @@ export function cancellationIn({ result }: Receipt): Cancellation | undefined {
   return { by: fields.version(), upTo: fields.version() };
 }
 
-/** Returns the time of a generated id's first attempt. */
+/** Returns when the request with a generated id was first sent. */
 export function timeOfId(id: Uint8Array): number {
   return id.length > 6 ? readU48be(id, 1) : 0;
 }
@@ -125,7 +125,7 @@ export interface ReceiptClock {
   readonly settings: () => ClusterSettings;
 }
 
-/** The hash of every commit of a function, whose attempts may differ in content. */
+/** The hash of every commit of a function, whose runs may differ in content. */
 export const FUNCTION_HASH: Hash64 = { hi: 0, lo: 1 };
 
 /** Hashes a request's content, to tell a retry from another request with the same id. */

@@ -32,11 +32,11 @@ export class LockTableDraft {
   #outcomes: readonly AttemptOutcome[];
   readonly #before: Uint8Array | undefined;
   /**
-   * Intents never share a key. One that this batch resolves keeps its locks, or a later command
-   * could replace its records before they reach a log.
+   * Intents never share a key. One that this batch resolves keeps its locks until the batch ends. Otherwise
+   * a later command could replace its records before they reach a log.
    */
   readonly #locks = new Map<string, Lock>();
-  /** The locked keys whose values have expired, and get their tombstones after the intent. */
+  /** The locked keys whose values have expired. They get their tombstones only when the intent is gone. */
   readonly #expired = new Set<string>();
   #isChanged = false;
 

@@ -45,7 +45,7 @@ export function answeringVotersOf(
 }
 
 /**
- * Waits for a read or an intent of one partition, but not for frozen voters. A large call has many seconds
+ * Waits for a read or a step of one partition, but not for frozen voters. A large call has many seconds
  * for its work, and would otherwise spend them here.
  * @throws KvError
  */

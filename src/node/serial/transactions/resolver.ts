@@ -62,7 +62,8 @@ export class Resolver {
   }
 
   /**
-   * Resolves to true when an intent is gone, or to false when nobody waits for that.
+   * Waits for an intent, and ends it as soon as that is allowed. Returns true when the intent is gone,
+   * or false when nobody waits for it any more.
    * @throws KvError if the intent is overdue, and its decider has no quorum
    */
   async outlast(place: PartitionId, intent: Intent, waiters: Waiters): Promise<boolean> {
@@ -100,7 +101,7 @@ export class Resolver {
     });
   }
 
-  /** Resolves the intents of the outcomes from before `ms`, and removes those. Returns whether all went. */
+  /** Removes the outcomes up to `ms`, each after resolving its intents. Returns whether all are gone. */
   async endOutcomes(place: PartitionId, ms: number): Promise<boolean> {
     const due = (await this.lockTableOf(place)).outcomes.filter(({ version }) => version.ms <= ms);
     await eachAtOnce(due, SERIAL_LIMITS.settlesAtOnce, async (outcome) => {
@@ -198,7 +199,7 @@ export function eachPartition<T>(
   return eachAtOnce(items, Math.min(items.length, SERIAL_LIMITS.stepsAtOnce), work);
 }
 
-/** An intent needs no list of the others. */
+/** Drops an outcome's list of intents, which the step `resolve` does not need. */
 export function withoutNames(outcome: AttemptOutcome): AttemptOutcome {
   return { ...outcome, intents: [] };
 }

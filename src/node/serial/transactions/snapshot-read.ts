@@ -40,7 +40,7 @@ export function readSnapshot(
   const name = [task.namespace, formatVersion(age), keysOnly, ...keys.map((key) => byteText(key))];
   return parts.copies.run(name.join(), task.deadlineMs, (earlier) => {
     if (earlier !== undefined && holdMs === 0) return Promise.resolve(earlier);
-    // After a copy, the keys are reserved already. This may be the next attempt, so it reads again.
+    // After a copy, the keys are reserved already. This may be the function's next run, so it reads again.
     const asked = earlier === undefined ? request : { ...request, turn: { age, holdMs: 0 } };
     return new SnapshotRead(parts, task, asked).run();
   });

@@ -54,7 +54,7 @@ export class StepRouter {
     if (!reroute()) this.#runHere(routed, done, reroute);
   }
 
-  /** Most delays are short, and a few outlast the time for which an intent may hold its keys. */
+  /** Delays a step in the simulator. Most delays are short, and a few outlast the time for which an intent may hold its keys. */
   #routeLate(routed: RoutedStep, done: Done): void {
     const { context, random } = this.#parts;
     const chance = random.nextFloat();

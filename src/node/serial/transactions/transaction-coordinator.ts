@@ -93,7 +93,7 @@ export class TransactionCoordinator {
     const anchor = this.anchorOf(call, decider);
     const firstMs = SERIAL_LIMITS.holdMs + SERIAL_LIMITS.holdMsPerPartition * participants.length;
     let passedMs = 0;
-    // A client's retry or hedge must not start again with a time that has proved too short.
+    // A client's retry or hedge must not start again with a `holdMs` that has proved too short.
     for (let wantedMs = Math.max(firstMs, hlc.read().ms - age.ms); ; wantedMs *= 2) {
       await this.checkQuorums(call, participants, decider);
       const leftMs = deadlineMs - clock.monotonicMs();
@@ -117,7 +117,7 @@ export class TransactionCoordinator {
 
   /**
    * Makes sure that every participant has a quorum, so that no key is locked for a call that must fail.
-   * Only the decider can free the locks, so one missing voter is reason enough to try its quorum.
+   * Only the decider can free the locks, so one missing voter is reason enough to test its quorum.
    * @throws KvError
    */
   async checkQuorums(
