@@ -46,8 +46,8 @@ describe('a small namespace on more nodes than a page plans for', () => {
     const { requests, ...rest } = await counted(() => client.pipeline(['DBSIZE', 'KEYS *']));
     expect(rest).toEqual({ result: [KEYS.length, KEYS], pages: 2 });
     expect(requests).toBeLessThan(2 * 3 * (NODES + 8));
-    // A flush reads one page to fix its time, one to delete, and one to see that nothing old is left.
-    expect(await counted(() => client.call('FLUSHDB'))).toMatchObject({ result: '+OK', pages: 3 });
+    // A flush reads one page to cut the clocks, one to fix its time, one to delete, and one to see that nothing old is left.
+    expect(await counted(() => client.call('FLUSHDB'))).toMatchObject({ result: '+OK', pages: 4 });
     expect(await client.call('DBSIZE')).toBe(0);
   });
 
