@@ -88,7 +88,7 @@ export interface BareCommit extends Vote {
 }
 
 /** A Paxos request for one partition. */
-export type PartitionRequest = PartitionStep & {
+export type PartitionRequest = PaxosRequest & {
   /** The ballot needs every voter, so even one with lost or corrupt state takes part. */
   readonly isUnanimous?: boolean | undefined;
   /** Set in a ballot that may change the lock table. */
@@ -98,7 +98,7 @@ export type PartitionRequest = PartitionStep & {
 /** What a ballot needs disk space for. No full disk refuses one that only finishes transactions. */
 export type BallotUse = 'write' | 'delete' | 'finish';
 
-type PartitionStep =
+type PaxosRequest =
   | {
       readonly kind: 'inspect';
       readonly keys: readonly Uint8Array[];

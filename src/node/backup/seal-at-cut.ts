@@ -5,7 +5,7 @@ import type { Participant } from './participant.js';
 const BARRIER_MS = 60_000;
 
 /** What the driver can do. The first two reach every node, and leave out those that do not reply. */
-interface CutSteps {
+interface CutPhases {
   readonly clock: Clock;
   /** Lets the nodes work on the barrier for a few seconds, and returns those that still take part. */
   readonly pass: () => Promise<readonly Participant[]>;
@@ -18,7 +18,7 @@ interface CutSteps {
  * Seals the logs until all seals fall into a time in which no node had anything unfinished from
  * before the cut. CUT.md has the argument. @throws KvError
  */
-export async function sealAtCut({ clock, pass, seal, giveUp }: CutSteps): Promise<void> {
+export async function sealAtCut({ clock, pass, seal, giveUp }: CutPhases): Promise<void> {
   const endMs = clock.monotonicMs() + BARRIER_MS;
   const changesOf = ({ reply }: Participant) => reply.state?.barrier?.changes;
   let atSeal: ReadonlyMap<Participant, number | undefined> | undefined;

@@ -29,7 +29,7 @@ export interface SerialReplicaParts extends ContextParts<'clock' | 'metadata'> {
   readonly acceptor: Acceptor;
   readonly ranges: RangeState;
   /** Holds commits outside their registers, until a vote needs a sync anyway. */
-  readonly parked: CommitQueue;
+  readonly heldCommits: CommitQueue;
   readonly execute: (
     request: ClientRequest,
     remainingMs: number,
@@ -128,7 +128,7 @@ export class SerialReplica {
         });
         return;
       case 'commits':
-        this.#parts.parked.add(() => {
+        this.#parts.heldCommits.add(() => {
           this.#commitEach({ request, deadlineMs, done }, body.commits);
         });
         return;

@@ -32,7 +32,7 @@ interface Sweep {
   readonly pacer: Pacer;
   /** The number of pages to read next. */
   readonly pages: () => number;
-  readonly step: (entries: readonly KeyValue[]) => Promise<unknown>;
+  readonly visit: (entries: readonly KeyValue[]) => Promise<unknown>;
 }
 
 /** Finishes abandoned proposals and transactions, and removes expired receipts, purged heads and unowned state. */
@@ -129,7 +129,7 @@ export class Upkeep {
       // A sweep that needs several pages at once is falling behind.
       pacer: new Pacer(this.#parts, () => ({ urgency: count > 1 ? 1 : 0, ...PACE.receipts })),
       pages: () => (count = sweep.nextPages()),
-      step: (entries) => sweep.step(entries, (address, key) => this.#removeUnowned(address, key)),
+      visit: (entries) => sweep.visit(entries, (address, key) => this.#removeUnowned(address, key)),
     });
     if (!isComplete) return;
     this.#parts.filter.complete();
@@ -151,7 +151,7 @@ export class Upkeep {
     return this.#sweep(range, {
       pacer,
       pages: () => Math.floor(pacer.step(SERIAL_LIMITS.pageEntries) / SERIAL_LIMITS.pageEntries),
-      step: async (entries) => {
+      visit: async (entries) => {
         await Promise.all(entries.map((entry) => this.#sweepHead(entry)));
         pacer.advance(entries.length);
       },
@@ -159,16 +159,16 @@ export class Upkeep {
   }
 
   /**
-   * Passes a range to `step` page by page, and returns whether it reached the end. Nothing is swept
+   * Passes a range to `visit` page by page, and returns whether it reached the end. Nothing is swept
    * until the clock has been compared with a peer's.
    */
-  async #sweep(range: KeyRange, { pacer, pages, step }: Sweep): Promise<boolean> {
+  async #sweep(range: KeyRange, { pacer, pages, visit }: Sweep): Promise<boolean> {
     const { state, hlc, tasks } = this.#parts;
     if (!hlc.isCompared()) return false;
     let after: Uint8Array | undefined;
     const sweepPage = async (): ReturnType<typeof state.page> => {
       const page = await state.page(range, after, pages());
-      await step(page.entries);
+      await visit(page.entries);
       return page;
     };
     while (!tasks.isStopping()) {

@@ -66,8 +66,8 @@ export function wireSerial(
   const commits = new CommitQueue(node.clock);
   const commitLists = new CommitLists(context, SERIAL_LIMITS.commitListMs);
   const lateCommitLists = new CommitLists(context, SERIAL_LIMITS.lateCommitMs);
-  const parked = new CommitQueue(node.clock);
-  const paxos = wirePaxosState(node, opened, { heal, parked });
+  const heldCommits = new CommitQueue(node.clock);
+  const paxos = wirePaxosState(node, opened, { heal, heldCommits });
   const { registers, acceptor, isOwned } = paxos;
   const ranges = new RangeState({ ...node, ...paxos });
   const execute = parts.coordinator.executeForwarded.bind(parts.coordinator);
@@ -80,7 +80,7 @@ export function wireSerial(
     registers,
     acceptor,
     ranges,
-    parked,
+    heldCommits,
     execute,
     step: (task, step) => coordinator.step(task, step),
   });
@@ -115,7 +115,7 @@ export function wireSerial(
     start: () => followMetadata(node, paxos, upkeep),
     close: () => {
       coordinator.close();
-      for (const queue of [commits, commitLists, lateCommitLists, parked]) queue.flush();
+      for (const queue of [commits, commitLists, lateCommitLists, heldCommits]) queue.flush();
     },
   };
 }
@@ -139,7 +139,7 @@ function followMetadata(
 function wirePaxosState(
   node: NodeContext,
   { store, hlc, reserve, late }: OpenedNode,
-  { heal, parked }: Pick<SerialParts, 'heal'> & { readonly parked: CommitQueue },
+  { heal, heldCommits }: Pick<SerialParts, 'heal'> & { readonly heldCommits: CommitQueue },
 ): RangeStateParts {
   const registers = new Registers();
   const filter = new ReceiptFilter();
@@ -155,7 +155,7 @@ function wirePaxosState(
     registers,
     gate,
     filter,
-    parked,
+    heldCommits,
     settings: late.settings,
     isOwned,
     readRange: (address, range) => readRange({ store, heal }, address, range),

@@ -100,7 +100,7 @@ export class JobQueues {
 
   /**
    * Finds one queue for consecutive jobs of a connection, unless there is no room. Jobs that write lock
-   * their keys, so they join a pipeline queue that has one of those, and a listener has only a few such queues.
+   * their keys, so they join a pipeline queue that has one of their queues' names, and a listener has only a few such queues.
    * @param names the queues that the jobs would otherwise use
    */
   pipelineFor(

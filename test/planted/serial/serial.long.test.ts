@@ -60,7 +60,7 @@ function notCopying(skipped: Parameters<Handover['copy']>[0]): Plant {
 
 const restamping = inMethod(
   Round.prototype,
-  'decide',
+  'accept',
   (right) =>
     function (this: Round, ballot, proposal) {
       const records = proposal.records.map(({ key, value }) => {
@@ -120,7 +120,7 @@ const ignoringBasis = inMethod(
   'offer',
   () =>
     function (this: Round, proposal) {
-      return this.decide(proposal.version, proposal);
+      return this.accept(proposal.version, proposal);
     },
 );
 

@@ -67,7 +67,7 @@ export interface AcceptorParts
   readonly registers: Registers;
   readonly gate: BallotGate;
   /** The commits that wait for the next sync. */
-  readonly parked: Pick<CommitQueue, 'flush'>;
+  readonly heldCommits: Pick<CommitQueue, 'flush'>;
   readonly isOwned: (address: PartitionAddress) => boolean;
 }
 
@@ -250,7 +250,7 @@ export class Acceptor {
       if (error === undefined && decided.next !== undefined) this.#carryOut(decided.next(), done);
       else done(reply);
     });
-    this.#parts.parked.flush();
+    this.#parts.heldCommits.flush();
   }
 
   async #storeChange(decided: SerialReplyBody | Change): Promise<SerialReplyBody> {

@@ -118,7 +118,7 @@ export class Proposer {
     while (this.#waiting.size > 0) {
       const batch = this.#nextBatch();
       try {
-        if (batch.length > 0) await this.#attempt(batch);
+        if (batch.length > 0) await this.#runRound(batch);
         else if (this.#waiting.size > 0 && this.#isAllParked())
           await new Promise<void>((resolve) => (this.#wake = resolve));
       } catch (error) {
@@ -166,7 +166,7 @@ export class Proposer {
     return this.#parking === undefined ? batch : oldestFirst(batch);
   }
 
-  async #attempt(batch: readonly QueuedCommand[]): Promise<void> {
+  async #runRound(batch: readonly QueuedCommand[]): Promise<void> {
     const { metadata, clock, router } = this.#parts.context;
     const traces: TraceRecorder[] = [];
     const ids: Uint8Array[] = [];
@@ -257,8 +257,8 @@ export class Proposer {
         waiting.promised ??= ballot;
     this.#completeSettles(round, basis, batch);
     if (isDecided || proposal === undefined)
-      return await this.#decide(round, basis, { batch, versions, prepare });
-    const isFinished = await round.decide(ballot, proposalToFinish(proposal, watermarkMs));
+      return await this.#runBatch(round, basis, { batch, versions, prepare });
+    const isFinished = await round.accept(ballot, proposalToFinish(proposal, watermarkMs));
     if (isFinished) this.#parts.counters.finished.inc();
     return isFinished;
   }
@@ -285,7 +285,7 @@ export class Proposer {
    * Runs the batch on the decided state, and proposes what it writes. Returns false if no quorum
    * accepted. Commands that are still waiting afterwards run in the next ballot.
    */
-  async #decide(
+  async #runBatch(
     round: Round,
     basis: DraftBasis,
     { batch, versions, prepare }: Ballot,
@@ -345,7 +345,7 @@ export class Proposer {
       const idsUntilMs = idsUntilOf(live);
       const isDecided = await (round.isAlone
         ? round.offer(proposal, { keys, versions: seen, ids, idsUntilMs, onlyDeletes })
-        : round.decide(ballot, proposal));
+        : round.accept(ballot, proposal));
       if (isDecided || isRefusedByAll(round.poll))
         for (const waiting of fresh) waiting.mayApply = false;
       if (!isDecided) {

@@ -249,7 +249,7 @@ export class Round implements BallotVoters {
   }
 
   /** Proposes to all voters and returns whether a quorum accepted. Commits follow in the background. */
-  async decide(ballot: Version, proposal: Proposal): Promise<boolean> {
+  async accept(ballot: Version, proposal: Proposal): Promise<boolean> {
     const accept = { kind: 'accept', ballot, proposal } as const;
     const task: PollTask = {
       wanted: 'accepted',
@@ -286,7 +286,7 @@ export class Round implements BallotVoters {
     // A committed decision drops `after`: a quorum has already committed its predecessor, and
     // perhaps no survivor could supply that to a voter that lacks it.
     const isCommitted = this.#states.some((state) => isSame(state?.head?.version, version));
-    return await this.decide(
+    return await this.accept(
       ballot,
       isCommitted ? { ...proposal, after: undefined } : proposalToFinish(proposal, watermarkMs),
     );

@@ -59,7 +59,7 @@ export class ReceiptSweep {
   }
 
   /** Sweeps the entries that this node owns, and passes the others to `disown`. @throws KvError */
-  async step(
+  async visit(
     entries: readonly KeyValue[],
     disown: (address: StateKey, key: Uint8Array) => Promise<void>,
   ): Promise<void> {

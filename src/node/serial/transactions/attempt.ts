@@ -15,7 +15,7 @@ import { isAddition, type Write } from '../paxos/commands.js';
 import type { Participant } from './participants.js';
 import {
   eachPartition,
-  withoutNames,
+  withoutIntents,
   type Resolution,
   type Resolver,
   type RunStep,
@@ -196,7 +196,7 @@ export class TransactionAttempt {
   #release(end: StepResult | KvError): Promise<void> {
     const attempt = this.#attempt;
     const ended = end instanceof KvError || end.kind !== 'ended' ? undefined : end;
-    const short = ended?.outcome && withoutNames(ended.outcome);
+    const short = ended?.outcome && withoutIntents(ended.outcome);
     const above = ended?.receipt.version ?? attempt;
     const resolutions = [...this.#held].map(([participant, held]): Resolution => {
       const outcome = this.#storesIn(participant) ? short : undefined;

@@ -93,7 +93,7 @@ export class LockTableDraft {
   holderOf(keys: readonly Uint8Array[], turn: Version | undefined): Intent | undefined {
     for (const key of keys) {
       const intent = this.#locks.get(byteText(key))?.intent;
-      if (intent !== undefined && !isTurnOf(intent, turn)) return intent;
+      if (intent !== undefined && !isReservationOf(intent, turn)) return intent;
     }
     return undefined;
   }
@@ -129,7 +129,8 @@ export class LockTableDraft {
   /** Removes the reservations of a call. */
   endTurn(turn: Version | undefined): void {
     if (turn === undefined) return;
-    for (const intent of this.#intents) if (isTurnOf(intent, turn)) this.removeIntent(intent);
+    for (const intent of this.#intents)
+      if (isReservationOf(intent, turn)) this.removeIntent(intent);
   }
 
   addOutcome(outcome: AttemptOutcome): void {
@@ -151,7 +152,7 @@ export class LockTableDraft {
 }
 
 /** Whether an intent is a reservation of the call with this turn. */
-export function isTurnOf({ decider, age }: Intent, turn: Version | undefined): boolean {
+export function isReservationOf({ decider, age }: Intent, turn: Version | undefined): boolean {
   return decider === undefined && isSame(age, turn);
 }
 

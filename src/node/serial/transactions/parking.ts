@@ -8,7 +8,7 @@ import {
 import type { PartitionId } from '../../../core/serial/state-format.js';
 import { byteText } from '../../../stdx/byte-text.js';
 import { keysUsedBy, stepOf, type Command } from '../paxos/commands.js';
-import { isTurnOf } from './lock-table-draft.js';
+import { isReservationOf } from './lock-table-draft.js';
 import type { Resolver } from './resolver.js';
 
 /** A command in a proposer's queue. */
@@ -81,7 +81,7 @@ export class Parking<T extends Parkable> {
           ? compareAttempts(rival, step) < 0
           : other.sinceMs <= waiting.sinceMs;
       // A call must not wait for those that wait for its own reservation.
-      if (!isAhead || isTurnOf(blocker, step.part.turn)) continue;
+      if (!isAhead || isReservationOf(blocker, step.part.turn)) continue;
       const isShared =
         earlier.kind === 'scan'
           ? step.part.writes.length > 0

@@ -106,7 +106,7 @@ export class Resolver {
     const due = (await this.lockTableOf(place)).outcomes.filter(({ version }) => version.ms <= ms);
     await eachAtOnce(due, SERIAL_LIMITS.settlesAtOnce, async (outcome) => {
       const { attempt, version: above } = outcome;
-      const short = withoutNames(outcome);
+      const short = withoutIntents(outcome);
       const resolutions = outcome.intents.map(({ partition, version }): Resolution => {
         return { partition, step: { kind: 'resolve', attempt, version, outcome: short, above } };
       });
@@ -145,7 +145,7 @@ export class Resolver {
     const isNamed = outcome?.intents.some(
       (one) => isSame(one.version, version) && equalBytes(one.partition, partition),
     );
-    return outcome !== undefined && isNamed === true ? withoutNames(outcome) : undefined;
+    return outcome !== undefined && isNamed === true ? withoutIntents(outcome) : undefined;
   }
 
   /** Returns whether the intent is gone. @throws KvError */
@@ -200,6 +200,6 @@ export function eachPartition<T>(
 }
 
 /** Drops an outcome's list of intents, which the step `resolve` does not need. */
-export function withoutNames(outcome: AttemptOutcome): AttemptOutcome {
+export function withoutIntents(outcome: AttemptOutcome): AttemptOutcome {
   return { ...outcome, intents: [] };
 }
