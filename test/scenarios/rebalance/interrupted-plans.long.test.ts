@@ -81,7 +81,7 @@ describe('a node that dies during a join', () => {
 
   it('does not bring back keys that were deleted while the join waited', async () => {
     await boot(5, slotKeys(24, 10));
-    const id = await beginJoin(800_000);
+    const id = await beginJoin(600_000);
     const copied = cluster.keysOn('new');
     await cluster.lose('n3');
     const urgent =

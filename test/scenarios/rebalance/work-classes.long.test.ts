@@ -10,7 +10,8 @@ const WRITES = { kind: 'writes', keys: 1 } as const;
 async function watched(cluster: FeedCluster, work: WorkClass, run: () => Promise<unknown>) {
   const read = (name: string): number =>
     cluster.at('n2').metrics.series(`kv_background_${name}`)[work] ?? NaN;
-  return await cluster.beside(WRITES, async () => {
+  // Among four nodes, n2 may not be a replica of a single key.
+  return await cluster.beside({ ...WRITES, keys: 8 }, async () => {
     await cluster.scheduler.advance(11_000);
     const before = read('turns_total');
     let share = 0;
