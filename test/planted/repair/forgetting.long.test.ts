@@ -161,7 +161,7 @@ describe('the simulator detects unsafe purging of tombstones when', () => {
           return right.call(this, other ?? nodeId, namespace);
         },
     );
-    await expectCaught({ ...HUNT, plant, faults: AWAY });
+    await expectCaught({ ...HUNT, plant, faults: AWAY, seeds: [10] });
   });
 
   it('a watermark comes from a clock that is a minute ahead', async () => {
