@@ -76,7 +76,7 @@ describe('with 1,200 members on 300 hosts, and a dead rack', () => {
       'cluster restart --by host --dry-run --allow-outage',
       /800 nodes in 200 steps[^]*and 184 more/,
     ],
-    ['cluster upgrade', /and 392 more\s+did\snot\srespond/],
+    ['cluster upgrade', /No response from n9 .* and 392 more/],
   ])('kv %s fits a screen', async (line, expected) => {
     await expectScreen(line, { code: 0, expected });
   });
