@@ -23,7 +23,7 @@ import {
   type TargetedIntent,
 } from '../../../src/sim/serial/serial-calls.js';
 import { assert } from '../../../src/stdx/assert.js';
-import { utf8Encode } from '../../../src/stdx/bytes.js';
+import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 import { LOG_FOLDER, SHARD_FOLDER } from '../../../src/store/format.js';
 import { BootedCluster } from '../cluster/booted-cluster.js';
 
@@ -61,6 +61,8 @@ export class SerialCluster extends BootedCluster {
   stallsMoves = false;
   readonly #history: SerialCall[] = [];
   readonly #versions = new Map<string, Version>();
+  /** The partitions that hold the claims of ids. Their messages are not steered. */
+  readonly #claims = new Set<string>();
   readonly #reach = new Map<string, Reach>();
   readonly #held = new Map<string, (() => void)[]>();
   /** The newest link of each pair, because a peer's restart replaces it while messages are held. */
@@ -134,6 +136,7 @@ export class SerialCluster extends BootedCluster {
       key: utf8Encode(keyOf(partition, intent.get ?? 'note')),
     };
     if (intent.get !== undefined) return { kind: 'get', ...common };
+    if (intent.id !== undefined) this.#claims.add(intent.id);
     return {
       kind: 'transact',
       id: intent.isGenerated === true ? undefined : intent.id,
@@ -252,7 +255,8 @@ export class SerialCluster extends BootedCluster {
     const route = `${from} ${link.address.host}`;
     this.#senders.set(route, link.data.bind(link));
     link.data = (request, remainingMs, done) => {
-      const reach = this.#reach.get(from);
+      const isClaim = request.kind === 'serial' && this.#claims.has(utf8Decode(request.key));
+      const reach = isClaim ? undefined : this.#reach.get(from);
       const kind = STEERED.find((one) => one === kindOf(request));
       const send = (): void => {
         this.#senders.get(route)?.(request, remainingMs, done);
