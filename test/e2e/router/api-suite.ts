@@ -70,8 +70,8 @@ export function describeApi(server: string, address: () => string): void {
 
     it('runs transactions, and applies an id once', async () => {
       const options = { namespace: 'serial' };
-      await kv.add(key('n'), 2, { ...options, id: 'first' });
-      expect(await kv.add(key('n'), 2, { ...options, id: 'first' })).toMatchObject({
+      await kv.add(key('n'), 2, { ...options, id: key('first') });
+      expect(await kv.add(key('n'), 2, { ...options, id: key('first') })).toMatchObject({
         value: 2n,
         repeated: true,
       });
