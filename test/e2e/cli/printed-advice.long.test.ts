@@ -90,6 +90,8 @@ const NAMES_A_COMMAND = [
   'wording/cleanup-job.ts',
   'cli/rebalance/join-progress.ts',
   'core/rebalance/staged-refusal.ts',
+  'core/releases.ts',
+  'node/rebalance/plan-driver.ts',
   'node/rebalance/request-refusals.ts',
 ];
 
