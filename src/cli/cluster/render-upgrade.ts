@@ -43,20 +43,16 @@ export function renderUpgrade(
   const wrapped = (text: string): readonly string[] =>
     wrapText(cleanText(text), tableWidth(options));
   const featureRows = features.map((feature) => [feature.title, featureText(feature)] as const);
-  // Nodes that do not respond leave most releases unknown, for the same reason.
-  const [newest, ...alike] = downgrades.filter(({ possible }) => possible === 'unknown');
-  const repeats = alike.filter(({ reason }) => reason === newest?.reason);
-  const backRows = downgrades
-    .filter((one) => !repeats.includes(one))
-    .map(
-      ({ release, metadataFormat, dataFormat, possible, reason }) =>
-        [
-          release === newest?.release && repeats.length > 0
-            ? `the formats of ${release} to ${repeats.at(-1)?.release}`
-            : `metadata ${metadataFormat}, data ${dataFormat}: ${release}`,
-          `${possible}: ${reason}`,
-        ] as const,
-    );
+  // Most releases have the same verdict for the same reason, so those share a row.
+  const verdicts = Map.groupBy(downgrades, ({ possible, reason }) => `${possible}: ${reason}`);
+  const backRows = [...verdicts].map(([verdict, alike]) => {
+    const { release, metadataFormat, dataFormat } = alike[0]!;
+    const label =
+      alike.length > 1
+        ? `the formats of ${alike.at(-1)?.release} to ${release}`
+        : `metadata ${metadataFormat}, data ${dataFormat}: ${release}`;
+    return [label, verdict] as const;
+  });
   const width = Math.max(...[...featureRows, ...backRows].map(([label]) => label.length)) + 2;
   const line = ([label, text]: readonly [string, string]): readonly string[] =>
     wrapText(cleanText(text), tableWidth(options) - width - 2).map(
