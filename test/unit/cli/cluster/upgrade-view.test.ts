@@ -107,8 +107,8 @@ describe('the progress of an upgrade', () => {
       expect(view.complete).toBe(complete);
       const text = renderUpgrade(view, STATUS, PLAIN_OPTIONS);
       expect(text).toContain(complete ? 'is complete' : `with kv ${wanted}.`);
-      for (const { release: earlier, possible } of view.downgrades)
-        expect(text).toMatch(new RegExp(`${earlier}  +${possible}: `));
+      expect(text).toMatch(/: 0\.10\.0 +yes: /);
+      expect(text).toMatch(/the formats of 0\.1\.0 to 0\.9\.0 +no: /);
     },
   );
 
