@@ -31,7 +31,7 @@ describe('a seed that breaks a rule', () => {
       'nodes 5\nminutes 0.6\nat 12s partition n1 | n2,n3,n4,n5,c1,c2,c3 for 4s\nat 20s partition n1,n2,c1 | n3,n4,n5,c2,c3 for 15s',
     );
     const plan = {
-      seeds: { from: 1, to: 2 },
+      seeds: { from: 10, to: 11 },
       options: { nodes: 5, clients: 3, minutes: 0.6, faults },
       minimize: true,
     };
@@ -71,7 +71,7 @@ describe('a seed that breaks a rule', () => {
     const totals = { ...campaign.totals, seeds: 1, found: 1 };
     const one = { ...campaign, totals, lines: campaign.lines.slice(0, 1) };
     const text = renderCampaign(one, replay, PLAIN_OPTIONS);
-    expect(text).toMatch(/^seed 1 {2}broken: acknowledged-write-lost.* {2}trace /);
+    expect(text).toMatch(/^seed 10 {2}broken: acknowledged-write-lost.* {2}trace /);
   });
 
   it('reports progress while it runs', () => {
