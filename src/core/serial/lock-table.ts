@@ -19,7 +19,7 @@ export interface Attempt {
 
 /** Who holds an intent, and how it can be ended. */
 export interface Holder extends Attempt {
-  /** Once the intent has been held for so long, whoever waits for it aborts its attempt. */
+  /** Once the intent has been held for so long, a waiter aborts its attempt. */
   readonly holdMs: number;
   readonly coordinator: NodeId;
   /** The partition that commits. Undefined for a reservation, which anybody may drop. */

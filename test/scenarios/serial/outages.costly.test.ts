@@ -75,7 +75,7 @@ describe('a transaction with a range that has no quorum', () => {
     const right = Reflect.get(Acceptor.prototype, 'handle');
     const abstaining = vi.spyOn(Acceptor.prototype, 'handle');
     onTestFinished(() => abstaining.mockRestore());
-    abstaining.mockImplementation(function (this: Acceptor, register, request, done) {
+    abstaining.mockImplementation(function (this: Acceptor, ...[register, request, done]) {
       if (register.address.token === token) done(new KvError('KV_NOT_READY', 'recovering'));
       else right.call(this, register, request, done);
     });
