@@ -64,7 +64,7 @@ export class TransactionAttempt {
   readonly #call: CrossCall;
   readonly #plan: AttemptPlan;
   readonly #attempt: Version;
-  /** The participants that may have an intent, and the replies of those that do. */
+  /** Each participant that was sent `intend`, with its reply once it has stored the intent. */
   readonly #held = new Map<Participant, ResultOf<'held'> | undefined>();
   /** Until `decide` is proposed or passed on, the attempt cannot commit. */
   #mayCommit = false;
