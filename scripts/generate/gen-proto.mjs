@@ -1,5 +1,6 @@
 import { spawnSync } from 'node:child_process';
 import {
+  cpSync,
   existsSync,
   mkdirSync,
   readdirSync,
@@ -14,7 +15,8 @@ import { FileDescriptorSetSchema } from '@bufbuild/protobuf/wkt';
 import { listFiles } from '../build/build-stamp.mjs';
 
 /**
- * Generates src/generated from the files under proto/. The output is identical on every machine.
+ * Generates src/generated and the Python client's messages from the files under proto/. The output is
+ * identical on every machine.
  *
  * The code is generated in a temporary folder and then swapped in, so no stale files remain and an
  * invalid proto file changes nothing.
@@ -50,23 +52,22 @@ rmSync(fresh, { recursive: true, force: true });
 mkdirSync(fresh, { recursive: true });
 const compiled = `${fresh}/descriptors.pb`;
 
-const { status, error } = spawnSync(
-  process.execPath,
-  [
-    fileURLToPath(import.meta.resolve('protoc/protoc.cjs')),
-    `--plugin=protoc-gen-ts_proto=${fileURLToPath(import.meta.resolve('ts-proto/protoc-gen-ts_proto'))}`,
-    `--ts_proto_out=${fresh}`,
-    `--ts_proto_opt=${options}`,
-    `--descriptor_set_out=${compiled}`,
-    '--include_imports',
-    '--proto_path=proto',
-    '--proto_path=node_modules/protoc/include',
-    ...protos,
-  ],
-  { stdio: 'inherit' },
-);
-if (error) throw error;
-if (status !== 0) process.exit(status ?? 1);
+protoc([
+  `--plugin=protoc-gen-ts_proto=${fileURLToPath(import.meta.resolve('ts-proto/protoc-gen-ts_proto'))}`,
+  `--ts_proto_out=${fresh}`,
+  `--ts_proto_opt=${options}`,
+  `--descriptor_set_out=${compiled}`,
+  '--include_imports',
+  '--proto_path=proto',
+  '--proto_path=node_modules/protoc/include',
+  ...protos,
+]);
+
+// The Python client takes only the messages. Its module is not `kv.v1`, which a program may generate too.
+const python = '.cache/generated-python';
+mkdirSync(python, { recursive: true });
+protoc([`--python_out=${python}`, `--pyi_out=${python}`, '--proto_path=proto', 'kv/v1/kv.proto']);
+cpSync(`${python}/kv/v1`, 'clients/python/src/kv_client/_generated', { recursive: true });
 
 writeFileSync(`${fresh}/client-descriptors.ts`, descriptorModule(readFileSync(compiled)));
 rmSync(compiled);
@@ -77,6 +78,13 @@ if (existsSync('src/generated') && contentOf(fresh) === contentOf('src/generated
 } else {
   rmSync('src/generated', { recursive: true, force: true });
   renameSync(fresh, 'src/generated');
+}
+
+function protoc(args) {
+  const program = fileURLToPath(import.meta.resolve('protoc/protoc.cjs'));
+  const { status, error } = spawnSync(process.execPath, [program, ...args], { stdio: 'inherit' });
+  if (error) throw error;
+  if (status !== 0) process.exit(status ?? 1);
 }
 
 function contentOf(folder) {

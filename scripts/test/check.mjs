@@ -12,7 +12,11 @@ import { fileURLToPath } from 'node:url';
  * Every step runs even after a failure, and the exit code is 1 if any failed. Stage or commit
  * generated files first, because the freshness step compares the working tree with the index.
  */
-const GENERATED = ['oclif.manifest.json', 'src/generated'];
+const GENERATED = [
+  'oclif.manifest.json',
+  'src/generated',
+  'clients/python/src/kv_client/_generated',
+];
 const LAYERED = ['src', 'test', 'bench'];
 const UNTRACKED = ['ls-files', '--others', '--exclude-standard'];
 

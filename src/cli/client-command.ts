@@ -47,6 +47,7 @@ export abstract class ClientCommand extends BaseCommand {
   /** The shell's connection, unless the command's flags choose another. */
   #shared: SharedConnection | undefined;
   readonly #onInterrupt = new Set<() => Promise<void>>();
+  readonly #beforeClose: (() => Promise<void>)[] = [];
 
   protected override async prepareConnection(typed: GivenFlags): Promise<GivenFlags> {
     const names = ['endpoint', ...Object.keys(LOGIN_FLAGS)];
@@ -122,7 +123,7 @@ export abstract class ClientCommand extends BaseCommand {
       return await run(async (signal) => {
         if (this.describesFirst) await client.describe();
         return await use(client, signal);
-      });
+      }).finally(() => Promise.all(this.#beforeClose.splice(0).map((release) => release())));
     } catch (error) {
       // Closing the client is what stops the work that the command leaves behind.
       shared?.close();
@@ -144,6 +145,11 @@ export abstract class ClientCommand extends BaseCommand {
   onInterrupt(report: () => Promise<void>): () => void {
     this.#onInterrupt.add(report);
     return () => this.#onInterrupt.delete(report);
+  }
+
+  /** Has `release` free what the command holds on the nodes, however `withClient` ends. */
+  beforeClose(release: () => Promise<void>): void {
+    this.#beforeClose.push(release);
   }
 
   /** Returns the initial endpoints. @throws KvError KV_USAGE */

@@ -4,7 +4,7 @@ import { reportUnknown } from './errors/unknown-command.js';
 /** The first word of every command: the dozen of daily work, and then the others by task. */
 const GROUPS = {
   'DAILY WORK': 'get put delete scan shell status latency dashboard events job node backup',
-  'WORK WITH DATA': 'exists add txn siblings import export changes mirror namespace',
+  'WORK WITH DATA': 'exists add txn siblings import export snapshot changes mirror namespace',
   DIAGNOSE: 'gossip ring hot explain debug',
   'RUN AND RESIZE': 'cluster dc router stream',
   'PROTECT AND MAINTAIN': 'restore repair hints storage compact',

@@ -8,15 +8,15 @@ import type { Clock } from '../env/clock.js';
 export class BodyRun {
   #isOver = false;
   #openReads = 0;
-  #slip: TypeError | undefined;
+  #slip: Error | undefined;
 
   get isOver(): boolean {
     return this.#isOver;
   }
 
-  /** Records a slip. @throws TypeError always */
-  refuse(message: string): never {
-    const error = new TypeError(message);
+  /** Records a slip. @throws the error always, or a TypeError with the message */
+  refuse(slip: string | Error): never {
+    const error = typeof slip === 'string' ? new TypeError(slip) : slip;
     this.#slip ??= error;
     throw error;
   }
@@ -55,7 +55,7 @@ export class BodyRun {
     if (clock.afterReads) await new Promise<void>((resolve) => clock.afterReads?.(resolve));
   }
 
-  /** @throws TypeError for the first slip */
+  /** @throws the first slip */
   throwSlip(): void {
     if (this.#slip !== undefined) throw this.#slip;
   }

@@ -1,6 +1,7 @@
 // Lets programs with an older `lib` setting compile `Symbol.asyncDispose` below.
 /// <reference lib="esnext.disposable" preserve="true" />
 import type { AdminCalls } from '../core/admin-calls.js';
+import { appendedKeys } from '../core/append.js';
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { transactionMs, type ClientRequest, type ClientResult } from '../core/operations.js';
@@ -15,6 +16,7 @@ import type { OwnersQuery, OwnersView, RingView } from '../core/views/ring-views
 import type { StatusQuery, StatusView } from '../core/views/status-views.js';
 import type { AsyncContext } from '../env/async-context.js';
 import { formatAddress } from '../stdx/address.js';
+import { AppendedKey } from './appended-key.js';
 import type { ClusterPin } from './cluster/cluster-pin.js';
 import type { NodeCalls, NodeEndpoint, NodeRequest } from './cluster/node-calls.js';
 import { Feed, type ChangesOptions } from './feed.js';
@@ -39,6 +41,7 @@ import { transactionOf, type TransactionInput } from './input/transaction-input.
 import type { Merge } from './merges.js';
 import { Dispatcher, type ClientStats } from './operations/dispatcher.js';
 import { entriesOf, forBulkCall, keysOf, runMany, type GivenKey } from './operations/many-keys.js';
+import { MomentReads } from './operations/moment-reads.js';
 import type { OpenCalls } from './operations/open-calls.js';
 import {
   CLIENT_OPTIONS,
@@ -59,6 +62,7 @@ import {
   type WriteOptions,
 } from './options.js';
 import { Scan, type ScanOptions } from './scan.js';
+import { Snapshot, type SnapshotOptions } from './snapshot.js';
 import {
   runTransaction,
   type EnclosingAttempt,
@@ -72,6 +76,9 @@ export type ReadResult = Extract<ClientResult, { readonly kind: 'read' }>;
 export type WriteResult = Extract<ClientResult, { readonly kind: 'written' }>;
 
 type Body<T> = (t: TransactionScope) => T | Promise<T>;
+
+/** The result of `transact`. `appended` has the key of each append, in the order of the writes. */
+export type TransactResult = WriteResult & { readonly appended?: readonly AppendedKey[] };
 
 /** The result of `add`. `value` is the counter after the addition. */
 export type AddResult = WriteResult & { readonly value: bigint };
@@ -87,6 +94,7 @@ export class KvClient {
   readonly #pin: ClusterPin;
   readonly #nodes: NodeCalls;
   readonly #calls: OpenCalls;
+  readonly #moments: MomentReads;
   readonly #timeoutMs: number;
   /** Created by the first transaction, so that other programs do not pay for it. */
   #enclosing: AsyncContext<EnclosingAttempt> | undefined;
@@ -101,6 +109,7 @@ export class KvClient {
     this.#options = options;
     this.#dispatcher = new Dispatcher(options);
     ({ pin: this.#pin, nodes: this.#nodes, calls: this.#calls } = this.#dispatcher);
+    this.#moments = new MomentReads(this.#dispatcher, options);
     this.#timeoutMs = this.#dispatcher.timeoutMs;
   }
 
@@ -169,17 +178,18 @@ export class KvClient {
    * tags. The `ttlMs` option applies to writes that have none.
    * @throws KvError KV_CONDITION_FAILED with the key's state in `condition`; otherwise as for `add`
    */
-  async transact(input: TransactionInput, options: TransactOptions = {}): Promise<WriteResult> {
+  async transact(input: TransactionInput, options: TransactOptions = {}): Promise<TransactResult> {
     checkOptions<TransactOptions>(options, TRANSACT_OPTIONS);
-    return await this.#write(
-      transactRequest(transactionOf(input), options, this.#options),
-      options,
-    );
+    const request = transactRequest(transactionOf(input), options, this.#options);
+    const result = await this.#write(request, options);
+    const keys = appendedKeys(request.writes, result.version);
+    if (keys.length === 0) return result;
+    return { ...result, appended: keys.map((key) => new AppendedKey().assign(key)) };
   }
 
   /**
    * Runs `body` as one transaction in a `serial` namespace, and returns its result. `body` runs again
-   * if a key that it read has changed, so it should have no other side effects. If it throws, nothing
+   * if a key or range that it read has changed, so it should have no other side effects. If it throws, nothing
    * is written. With `tag`, it may use only keys with that hash tag. With the option `id`, it applies
    * once in 24 hours, and a repeat returns `undefined`.
    * @throws KvError KV_CONTENDED if conflicts last for `timeoutMs`; otherwise as for `add`
@@ -227,15 +237,19 @@ export class KvClient {
         const request = new ReadRequest('get', key, { options: serial, defaults });
         return getResult(key, await this.#calls.step(() => this.#sendRead(request, serial)));
       },
-      snapshot: async (query, timeoutMs) => {
-        const request = snapshotRequest(query, serial, defaults);
-        const run = () => this.#dispatcher.run(request, { ...serial, timeoutMs });
-        const result = await this.#calls.step(run);
-        return result.kind === 'read' ? result.snapshot : undefined;
+      getTogether: (keys) => this.#moments.readEach(keys, serial),
+      scan: this.#rangeScan(serial),
+      openSnapshot: async () => {
+        const { token, close } = await this.#calls.step(() => this.#moments.share(serial));
+        const get = (key: Uint8Array) => this.#moments.get(key, serial, token);
+        return { get, scan: this.#rangeScan(serial, token), close: () => this.#calls.step(close) };
       },
-      commit: (input, turn) => {
-        const request = transactRequest(input, { ttlMs, id, ...serial }, defaults);
-        return this.#calls.step(() => this.#write(commitRequest(request, { tag, turn }), serial));
+      snapshot: (query, timeoutMs) => this.#moments.readWhole(query, { ...serial, timeoutMs }),
+      commit: (commit, timeoutMs = options.timeoutMs) => {
+        const request = transactRequest(commit, { ttlMs, id, ...serial }, defaults);
+        const write = () =>
+          this.#write(commitRequest(request, commit, tag), { ...serial, timeoutMs });
+        return this.#calls.step(write);
       },
     };
     return await this.#calls.run(() => runTransaction(parts, body));
@@ -266,7 +280,8 @@ export class KvClient {
   }
 
   /**
-   * Reads many keys and returns the results in the same order.
+   * Reads many keys and returns the results in the same order. In a `serial` namespace they are from
+   * one moment, unless `trace` or `maxStaleMs` is set.
    * @throws KvManyError if any key fails; it holds each error and the results for the other keys
    */
   async getMany(
@@ -276,7 +291,26 @@ export class KvClient {
     const list = keysOf(keys);
     checkOptions<GetOptions>(options, GET_OPTIONS);
     const each = forBulkCall(options);
-    return await this.#many(list, (key) => this.get(key, each));
+    const getEach = () => this.#many(list, (key) => this.get(key, each));
+    // A transaction checks its reads itself.
+    const isAlone =
+      this.#enclosing?.getStore()?.includes(this.#moments.namespaceOf(options)) !== true;
+    const isPlain = options.trace !== true && (options.maxStaleMs ?? 0) === 0;
+    if (list.length < 2 || !isAlone || !isPlain || !this.#calls.isOpen) return await getEach();
+    return await this.#calls.run(
+      async () => (await this.#moments.getMany(list, options)) ?? (await this.#calls.step(getEach)),
+    );
+  }
+
+  /**
+   * Opens a `serial` namespace at one moment, which has every write that was acknowledged before.
+   * With `token`, it joins an open snapshot instead.
+   * @throws KvError
+   */
+  async snapshot(options: SnapshotOptions = {}): Promise<Snapshot> {
+    const source = this.#dispatcher.pageSource();
+    this.#enclosing?.getStore()?.refuseRead(this.#moments.namespaceOf(options), 'snapshot()');
+    return await Snapshot.open({ reads: this.#moments, source }, options);
   }
 
   /**
@@ -309,7 +343,9 @@ export class KvClient {
    * sent until the result is iterated.
    */
   scan(options: ScanOptions = {}): Scan {
-    return new Scan(this.#dispatcher.pageSource(), options);
+    return new Scan(this.#dispatcher.pageSource(), options, (request) =>
+      this.#enclosing?.getStore()?.includeScan(request),
+    );
   }
 
   /**
@@ -317,7 +353,10 @@ export class KvClient {
    * iterated. Quick changes of one key may merge, and a resumed feed may repeat some.
    */
   changes(options: ChangesOptions = {}): Feed {
-    return new Feed(this.#dispatcher.pageSource(), options);
+    const feed = new Feed(this.#dispatcher.pageSource(), options);
+    const namespace = options.namespace ?? this.#options.namespace ?? 'default';
+    this.#enclosing?.getStore()?.refuseRead(namespace, 'changes()');
+    return feed;
   }
 
   /** Returns this client's counters since its creation. */
@@ -467,6 +506,17 @@ export class KvClient {
   /** Calls `close()` at the end of a block that declares `await using kv = await connect()`. */
   [Symbol.asyncDispose](): PromiseLike<void> {
     return Promise.resolve(this.close());
+  }
+
+  #rangeScan(
+    { namespace, level, timeoutMs, signal }: ReadOptions,
+    token?: string,
+  ): TransactionParts['scan'] {
+    return (range, beginRead) => {
+      const given = { timeoutMs: range.timeoutMs ?? timeoutMs, signal: range.signal ?? signal };
+      const source = { ...this.#dispatcher.pageSource(), token };
+      return new Scan(source, { ...range, ...given, namespace, level }, beginRead);
+    };
   }
 
   /** Like `askAny`, for a request whose response names its cluster. */

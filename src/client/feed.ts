@@ -3,11 +3,9 @@ import { decodeFeedCursor } from '../core/feed/feed-cursor.js';
 import { FEED_LIMITS } from '../core/feed/feed-limits.js';
 import type { ChangesRequest, ChangesResult, KeyChange } from '../core/feed/feed-messages.js';
 import type { Sibling } from '../core/operations.js';
-import { quoteBytes } from '../core/quote-bytes.js';
 import type { Version } from '../core/version/version.js';
-import { utf8DecodeStrict } from '../stdx/bytes.js';
 import { fetchChanges, throwIfCancelled, type PageSource } from './cluster/scan-failover.js';
-import { FoundValue } from './get-result.js';
+import { FoundValue, keyTextOf } from './get-result.js';
 import {
   bytesOf,
   check,
@@ -84,9 +82,7 @@ export class Change {
 
   /** Returns the key as a string. @throws TypeError if it is not UTF-8 */
   keyText(): string {
-    const text = utf8DecodeStrict(this.key);
-    if (text !== undefined) return text;
-    throw new TypeError(`the key ${quoteBytes(this.key)} is not UTF-8 text: use key`);
+    return keyTextOf(this.key);
   }
 
   /** Returns the value as a string, or undefined for a deletion. @throws TypeError if it is not UTF-8 */

@@ -149,3 +149,10 @@ export function getResult(key: Uint8Array, result: ReadResult): GetResult {
   if (!result.found) return new NoValue(result);
   return new FoundValue(key, result.value ?? new Uint8Array(0), result);
 }
+
+/** Returns a key as a string. @throws TypeError if it is not UTF-8 */
+export function keyTextOf(key: Uint8Array): string {
+  const text = utf8DecodeStrict(key);
+  if (text !== undefined) return text;
+  throw new TypeError(`the key ${quoteBytes(key)} is not UTF-8 text: use key`);
+}

@@ -4,7 +4,8 @@
  */
 export { KvClient } from './client.js';
 export type { ClientOptions, ReadOptions, ReadResult } from './client.js';
-export type { AddResult, WriteOptions, WriteResult } from './client.js';
+export type { AddResult, TransactResult, WriteOptions, WriteResult } from './client.js';
+export type { AppendedKey } from './appended-key.js';
 export type { BytesLike } from './input/arguments.js';
 export type { SecurityOptions, TlsOptions } from './credentials.js';
 export type { Change, ChangesOptions, ChangesPage, Feed } from './feed.js';
@@ -28,7 +29,13 @@ export type {
 } from './options.js';
 export type { ScanEntry } from './scan-entry.js';
 export type { Scan, ScanOptions, ScanPage } from './scan.js';
-export type { ConditionInput, TransactionInput, WriteInput } from './input/transaction-input.js';
+export type { Snapshot, SnapshotOptions } from './snapshot.js';
+export type {
+  ConditionInput,
+  RangeConditionInput,
+  TransactionInput,
+  WriteInput,
+} from './input/transaction-input.js';
 export type { TransactionScope } from './transaction.js';
 export type { Endpoint, OperationMessage } from './transport.js';
 export { compareVersions, formatVersion, parseVersion } from './versions.js';

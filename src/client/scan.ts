@@ -1,9 +1,16 @@
 import { canonicalLevel } from '../core/consistency-level.js';
-import { badUsage, KvError } from '../core/errors.js';
+import { badUsage } from '../core/errors.js';
 import { cursorAfter, decodeCursor } from '../core/scan/scan-cursor.js';
 import { checkedFilter } from '../core/scan/scan-filter.js';
 import type { ScanRequest, ScanResult } from '../core/scan/scan-messages.js';
-import { fetchPage, throwIfCancelled, type PageSource } from './cluster/scan-failover.js';
+import type { Version } from '../core/version/version.js';
+import {
+  closeLease,
+  fetchLease,
+  fetchPage,
+  throwIfCancelled,
+  type PageSource,
+} from './cluster/scan-failover.js';
 import {
   AGE,
   bytesOf,
@@ -15,6 +22,7 @@ import {
   type BytesLike,
 } from './input/arguments.js';
 import { READ_OPTIONS, type ReadOptions } from './options.js';
+import type { RangeRead, ShownPage } from './range-read.js';
 import { ScanEntry } from './scan-entry.js';
 
 /** The options of `scan`. `timeoutMs` applies to each page, not to the whole scan. */
@@ -39,15 +47,15 @@ export interface ScanOptions extends Omit<ReadOptions, 'trace'> {
   readonly limit?: number | undefined;
   /** Maximum keys per page. Nodes return at most 1,000, or 10,000 for a snapshot. */
   readonly pageSize?: number | undefined;
-  /** Fails before the first key, unless the whole scan is a snapshot. Needs a hash tag and `serial` mode. */
+  /** Reads all keys at one moment, in `serial` mode. Such a scan has no `cursor` option: use `kv.snapshot()` for that. */
   readonly snapshot?: boolean | undefined;
   /** Continues an earlier scan, which must have had the same namespace, filters and direction. */
   readonly cursor?: string | undefined;
 }
 
 /** One page of a scan. It may be empty even though more follow. */
-export interface ScanPage {
-  readonly entries: readonly ScanEntry[];
+export interface ScanPage<V = Version> {
+  readonly entries: readonly ScanEntry<V>[];
   /** Continues after this page; undefined after the last one. */
   readonly cursor: string | undefined;
   /** The share of the ring that is done, from 0 to 1. Within a hash tag it is 0 until the end. */
@@ -62,9 +70,8 @@ const U32_MAX = 0xffff_ffff;
 /** The cursor before the first key. It is not empty, because loops test a cursor for truth. */
 export const START_CURSOR = 'start';
 
-const SCAN_OPTIONS = {
-  level: READ_OPTIONS.level,
-  namespace: READ_OPTIONS.namespace,
+/** The options of `t.scan`. */
+export const RANGE_OPTIONS = {
   timeoutMs: READ_OPTIONS.timeoutMs,
   signal: READ_OPTIONS.signal,
   prefix: bytesOf,
@@ -80,6 +87,16 @@ const SCAN_OPTIONS = {
   pageSize: check('a whole number, 1 or more', (given) => isWhole(given) && atLeast(1, given)),
   cursor: TEXT,
 };
+const SCAN_OPTIONS = {
+  level: READ_OPTIONS.level,
+  namespace: READ_OPTIONS.namespace,
+  ...RANGE_OPTIONS,
+};
+
+type Pages = AsyncGenerator<[ShownPage, RangeRead | undefined], void, undefined>;
+
+/** Begins a loop. Returns undefined unless the loop takes part in a transaction. */
+export type BeginRead = (request: ScanRequest) => RangeRead | undefined;
 
 /**
  * The keys of a namespace in token order. It fetches a page only when the previous one is used up,
@@ -88,10 +105,13 @@ const SCAN_OPTIONS = {
  * @example
  * for await (const entry of kv.scan({ prefix: 'user:' })) console.log(entry.keyText(), entry.json());
  */
-export class Scan implements AsyncIterable<ScanEntry> {
+export class Scan<V = Version> implements AsyncIterable<ScanEntry<V>> {
   readonly #source: PageSource;
   readonly #options: ScanOptions;
   readonly #request: ScanRequest;
+  readonly #beginRead: BeginRead;
+  /** That of the latest loop. */
+  #read: RangeRead | undefined;
   /** Empty once the scan is complete. */
   #cursor = START_CURSOR;
   /** Set while a page is partly consumed. Most loops never ask for the cursor of each key. */
@@ -99,9 +119,10 @@ export class Scan implements AsyncIterable<ScanEntry> {
   #isSnapshot = false;
 
   /** @throws TypeError for a wrong option, KvError KV_USAGE for an impossible filter or cursor @internal */
-  constructor(source: PageSource, options: ScanOptions) {
+  constructor(source: PageSource, options: ScanOptions, beginRead: BeginRead) {
     checkOptions<ScanOptions>(options, SCAN_OPTIONS);
     this.#source = source;
+    this.#beginRead = beginRead;
     this.#options = { ...options };
     this.#request = requestOf(options, source.options);
     if (this.#request.cursor !== '') decodeCursor(this.#request.cursor);
@@ -111,7 +132,9 @@ export class Scan implements AsyncIterable<ScanEntry> {
   /** Continues after the last entry or page that a loop received. Undefined only at the end. */
   get cursor(): string | undefined {
     if (this.#lastKey !== undefined) return cursorAfter(this.#cursor, this.#lastKey);
-    return this.#cursor === '' ? undefined : this.#cursor;
+    if (this.#cursor !== '') return this.#cursor;
+    this.#read?.reach('end');
+    return undefined;
   }
 
   /** Whether all the entries are from one instant. It is known from the first entry or page on. */
@@ -120,27 +143,30 @@ export class Scan implements AsyncIterable<ScanEntry> {
   }
 
   /** @throws KvError if no node can serve a page in time; `cursor` then still resumes the scan */
-  async *[Symbol.asyncIterator](): AsyncGenerator<ScanEntry, void, undefined> {
+  async *[Symbol.asyncIterator](): AsyncGenerator<ScanEntry<V>, void, undefined> {
     const { keysOnly } = this.#request;
-    for await (const { entries, cursor, startCursor } of this.#results(keysOnly)) {
+    for await (const [{ entries, cursor, startCursor }, read] of this.#results(keysOnly)) {
       if (entries.length === 0) this.#moveTo(cursor);
       for (const entry of entries) {
         throwIfCancelled(this.#options.signal);
+        read?.reach(entry.key);
         if (entry === entries.at(-1)) this.#moveTo(cursor);
         else this.#moveTo(startCursor, entry.key);
-        yield new ScanEntry(entry, keysOnly);
+        yield new ScanEntry<V>(entry, keysOnly);
       }
     }
   }
 
   /** Yields whole pages, including empty ones. @throws KvError */
-  async *pages(options?: never): AsyncGenerator<ScanPage, void, undefined> {
+  async *pages(options?: never): AsyncGenerator<ScanPage<V>, void, undefined> {
     refuseOptions(options);
     const { keysOnly } = this.#request;
-    for await (const { entries, cursor, progress, isSnapshot } of this.#results(keysOnly)) {
+    for await (const [{ entries, cursor, progress, isSnapshot }, read] of this.#results(keysOnly)) {
+      const last = cursor === '' ? 'end' : entries.at(-1)?.key;
+      if (last !== undefined) read?.reach(last);
       this.#moveTo(cursor);
       yield {
-        entries: entries.map((entry) => new ScanEntry(entry, keysOnly)),
+        entries: entries.map((entry) => new ScanEntry<V>(entry, keysOnly)),
         cursor: this.cursor,
         progress,
         ...(isSnapshot === undefined ? {} : { isSnapshot: this.#isSnapshot }),
@@ -153,7 +179,8 @@ export class Scan implements AsyncIterable<ScanEntry> {
     refuseOptions(options);
     let count = 0;
     let end: string | undefined;
-    for await (const { entries, cursor } of this.#results(true)) {
+    for await (const [{ entries, cursor }, read] of this.#results(true)) {
+      if (entries.length > 0) read?.reach(entries[entries.length - 1]!.key);
       end = cursor;
       count += entries.length;
     }
@@ -162,25 +189,56 @@ export class Scan implements AsyncIterable<ScanEntry> {
     return count;
   }
 
-  async *#results(keysOnly: boolean): AsyncGenerator<ScanResult, void, undefined> {
+  /** With `snapshot`, it opens one for the loop, unless the first page of a hash tag has all the keys. */
+  async *#results(keysOnly: boolean): Pages {
+    const { namespace, tag, cursor } = this.#request;
+    const { token } = this.#source;
+    this.#rewind();
+    const read = (this.#read = this.#beginRead(this.#request));
+    if (this.#options.snapshot !== true || token !== undefined || read !== undefined)
+      return yield* this.#pagesIn(token, keysOnly);
+    if (cursor !== '')
+      throw badUsage(
+        'a cursor cannot continue the moment of an earlier scan: open a snapshot, and scan in that',
+      );
+    if (tag.length > 0) {
+      const { value } = await this.#pagesIn(undefined, keysOnly).next();
+      if (value === undefined) return;
+      if (this.#isSnapshot) return yield value;
+    }
+    const lease = await fetchLease(
+      this.#source,
+      { action: 'open', namespace, token: '' },
+      this.#options,
+    );
+    try {
+      yield* this.#pagesIn(lease.token, keysOnly);
+    } finally {
+      await closeLease(this.#source, { namespace, token: lease.token });
+    }
+  }
+
+  async *#pagesIn(snapshot: string | undefined, keysOnly: boolean): Pages {
     let { cursor } = this.#request;
     let left = this.#options.limit ?? Infinity;
-    this.#rewind();
+    const read = this.#read;
+    const fetch = (request: ScanRequest): Promise<ScanResult> =>
+      fetchPage(this.#source, request, this.#options);
     while (left > 0) {
       const pageSize = Math.min(left, this.#request.pageSize);
-      const page = await fetchPage(
-        this.#source,
-        { ...this.#request, keysOnly, cursor, pageSize },
-        this.#options,
-      );
+      const request = { ...this.#request, keysOnly, cursor, pageSize, snapshot };
+      const page = await (read?.page(request, fetch) ?? fetch(request));
       const isWholeScan = cursor === '' && page.entries.length >= left;
-      this.#isSnapshot = page.isSnapshot === true || (page.isSnapshot === false && isWholeScan);
-      if (this.#options.snapshot === true && !this.#isSnapshot) throw noSnapshot(page, cursor);
-      yield page;
-      if (page.cursor === '') return;
+      this.#isSnapshot =
+        snapshot !== undefined ||
+        page.isSnapshot === true ||
+        (page.isSnapshot === false && isWholeScan);
+      yield [page, read];
       cursor = page.cursor;
       left -= page.entries.length;
+      if (cursor === '') break;
     }
+    if (left > 0) read?.reach('end');
   }
 
   #rewind(): void {
@@ -191,17 +249,6 @@ export class Scan implements AsyncIterable<ScanEntry> {
     this.#cursor = cursor;
     this.#lastKey = lastKey;
   }
-}
-
-function noSnapshot({ isSnapshot }: ScanResult, cursor: string): KvError {
-  if (isSnapshot === undefined || cursor !== '')
-    return badUsage(
-      'a scan is a snapshot only for one hash tag in a serial namespace, from its start: name the tag, and give no cursor',
-    );
-  return new KvError(
-    'KV_VALUE_TOO_LARGE',
-    'the keys do not fit one snapshot, which is one page of at most 10,000 keys and 4 MiB: scan a smaller range',
-  );
 }
 
 function requestOf(options: ScanOptions, defaults: PageSource['options']): ScanRequest {

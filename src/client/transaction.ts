@@ -1,32 +1,58 @@
+import { appendedKeys, prefixRefusal } from '../core/append.js';
 import { adviseProgram } from '../core/caller-advice.js';
-import { expected, KvError } from '../core/errors.js';
-import type { SnapshotRequest } from '../core/operations.js';
+import { badUsage, expected, KvError } from '../core/errors.js';
 import { quoteBytes } from '../core/quote-bytes.js';
-import type { KeyState, PartitionSnapshot } from '../core/snapshot.js';
+import { isInRange, rangeTurnKey, type KeyRange } from '../core/range-condition.js';
+import {
+  isConflict,
+  runOptimistically,
+  type OptimisticCaller,
+  type OptimisticCommit,
+  type OptimisticRun,
+} from '../core/retry/optimistic-loop.js';
+import type { ScanRequest } from '../core/scan/scan-messages.js';
+import { partitionOf } from '../core/ring/token.js';
+import { snapshotRefusal, type KeyState, type PartitionSnapshot } from '../core/snapshot.js';
 import {
   conditionsRefusal,
   partitionRefusal,
   sumOf,
   TRANSACTION_KEYS_MAX,
   type Condition,
-  type Transaction,
   type TransactionWrite,
 } from '../core/transaction.js';
+import { highestOf } from '../core/version/hlc.js';
 import { expiresAtRefusal } from '../core/version/time-to-live.js';
 import type { Version } from '../core/version/version.js';
 import type { AsyncContext } from '../env/async-context.js';
 import type { Clock } from '../env/clock.js';
-import { pause } from '../env/pause.js';
 import type { Random } from '../env/random.js';
+import { assert } from '../stdx/assert.js';
 import { copyBytes, utf8Encode } from '../stdx/bytes.js';
+import { AppendedKey } from './appended-key.js';
 import { BodyRun } from './body-run.js';
 import { getResult, type GetResult } from './get-result.js';
 import { bytesOf, checkOptions, refuseOptions, type BytesLike } from './input/arguments.js';
 import type { SnapshotQuery } from './input/requests.js';
-import { ADD_EXPIRY, PUT_EXPIRY, writeOf, type Expiry } from './input/transaction-input.js';
+import {
+  ADD_EXPIRY,
+  PUT_EXPIRY,
+  rangeOf,
+  writeOf,
+  type Expiry,
+} from './input/transaction-input.js';
+import type { KeyResults } from './operations/moment-reads.js';
+import { ReadGroup } from './operations/read-group.js';
+import { conditionsOf, RangeRead, type OwnWrite } from './range-read.js';
+import { RANGE_OPTIONS, type BeginRead, type Scan, type ScanOptions } from './scan.js';
+
+interface Reads {
+  readonly get: (key: Uint8Array) => Promise<GetResult>;
+  readonly scan: (options: RangeOptions, beginRead: BeginRead) => Scan<Version | undefined>;
+}
 
 /** What a transaction needs from its client. */
-export interface TransactionParts {
+export interface TransactionParts extends Reads {
   /** If given, every key must have it. */
   readonly tag: Uint8Array | undefined;
   readonly hasId: boolean;
@@ -41,16 +67,23 @@ export interface TransactionParts {
   readonly timeoutMs: (keys: readonly Uint8Array[]) => number;
   /** Whether the caller chose the level, so that an error may refer to it. */
   readonly isLevelGiven: boolean;
-  readonly get: (key: Uint8Array) => Promise<GetResult>;
-  readonly snapshot: (
-    query: SnapshotQuery,
-    timeoutMs: number,
-  ) => Promise<PartitionSnapshot | undefined>;
-  readonly commit: (
-    transaction: Transaction,
-    turn: Version | undefined,
-  ) => Promise<{ readonly repeated?: boolean | undefined }>;
+  /** Reads keys at one moment, if the cluster can do that without locks. */
+  readonly getTogether: (keys: readonly Uint8Array[]) => Promise<KeyResults>;
+  /** Opens a snapshot of the namespace, in which a function then reads. @throws KvError */
+  readonly openSnapshot: () => Promise<Reads & { readonly close: () => Promise<void> }>;
+  /** Without a turn, it reads any number of keys. */
+  readonly snapshot: (query: SnapshotQuery, timeoutMs: number) => Promise<PartitionSnapshot>;
+  /** Without `timeoutMs`, it has the whole time of a call. */
+  readonly commit: (commit: OptimisticCommit, timeoutMs?: number) => Promise<Committed>;
 }
+
+interface Committed {
+  readonly version: Version;
+  readonly repeated?: boolean | undefined;
+}
+
+/** The options of `t.scan`. They must name a hash tag. */
+export type RangeOptions = Omit<ScanOptions, 'namespace' | 'level'>;
 
 type Found = Pick<KeyState, 'found' | 'version'>;
 
@@ -63,7 +96,13 @@ export interface EnclosingAttempt {
   refuseWrite(key: Uint8Array): void;
   /** @throws TypeError */
   refuseNesting(): void;
-  /** Makes the commit check a read, if the transaction can use its key. */
+  /** @throws TypeError for a read of the transaction's namespace that the commit cannot check */
+  refuseRead(namespace: string, what: string): void;
+  /** Whether a read of the namespace through the client takes part. */
+  includes(namespace: string): boolean;
+  /** Makes the commit check a scan of the transaction's namespace. @throws TypeError without a hash tag */
+  includeScan(request: ScanRequest): RangeRead | undefined;
+  /** Makes the commit check a read of the transaction's namespace. */
   include<T extends Found>(
     place: { readonly namespace: string; readonly key: Uint8Array },
     read: Promise<T>,
@@ -74,140 +113,158 @@ export interface EnclosingAttempt {
 export interface TransactionScope {
   /** Reads a key, including this transaction's own writes, which have an expiry but no version yet. */
   get(key: BytesLike, options?: never): Promise<GetResult>;
+  /**
+   * Scans one hash tag, including the writes that this transaction made before the loop. The commit checks
+   * the range as far as the loop has read it.
+   */
+  scan(options: RangeOptions): Scan<Version | undefined>;
   put(key: BytesLike, value: BytesLike, options?: Expiry): void;
+  /** Writes under a prefix with a hash tag, and a suffix that the commit assigns. This never conflicts. */
+  append(prefix: BytesLike, value: BytesLike, options?: Expiry): AppendedKey;
   delete(key: BytesLike, options?: never): void;
   /** Adds to a counter. Unless the key is also read, this conflicts with no other transaction. */
   add(key: BytesLike, amount: number | bigint, options?: Pick<Expiry, 'ttlMs'>): void;
 }
 
-/** Bounds of the delay after a turn has not helped: in durations of that attempt, and in ms. */
-const DELAY_ATTEMPTS = 4;
-const DELAY_MAX_MS = 200;
-/** Each conflict makes the next turn longer by this, plus twice the time that the function took. */
-const TURN_MS = 100;
-const TURN_MAX_MS = 1_000;
-
 /** The keys that an attempt has read in one snapshot before its function runs, by their hex. */
-interface Start {
-  readonly states: ReadonlyMap<string, { readonly key: Uint8Array; readonly state: KeyState }>;
-  readonly turn: Version | undefined;
-}
+type Start = ReadonlyMap<string, KeyState>;
 
-const FRESH: Start = { states: new Map(), turn: undefined };
+const FRESH: Start = new Map();
+/** From this many keys on, one read of them all costs less than a get of each. */
+const TOGETHER_KEYS = 8;
+/** Places a transaction's own appends after all others. */
+const LAST_VERSION = highestOf(2 ** 48 - 1);
 
 /**
  * Runs `body`, then commits its writes on the condition that every key it read is unchanged. All
  * reads and writes therefore take effect at the instant of the commit. Returns undefined if another
  * call has applied the id.
  *
- * Only a failed condition causes another attempt. A commit with an unknown outcome never does,
- * because both attempts could apply. The next attempt reads the known keys in one snapshot, and
- * waits for a turn on them if it will probably write.
+ * After a conflict, the next attempt first reads the known keys in one snapshot. A function that only
+ * reads never locks: if checking its ranges would, it runs again in a snapshot of the namespace.
  */
 export async function runTransaction<T>(
   parts: TransactionParts,
   body: (scope: TransactionScope) => T | Promise<T>,
 ): Promise<T | undefined> {
-  const { clock, random } = parts;
+  const { clock, random, commit } = parts;
   const startMs = clock.monotonicMs();
   const keys = new Map<string, Uint8Array>();
-  let age: Version | undefined;
-  const turnOf = (holdMs: number): SnapshotRequest['turn'] => {
-    const ms = Math.floor(clock.wallMs());
-    age ??= { ms, logical: 0, writerHi: random.nextU32(), writerLo: random.nextU32() };
-    return { age, holdMs };
+  let last: Attempt | undefined;
+  const keysRead = (): readonly Uint8Array[] => {
+    for (const [name, { key }] of last?.conditions ?? []) keys.set(name, key);
+    for (const [name, key] of last?.turnKeys ?? []) keys.set(name, key);
+    return [...keys.values()];
   };
-  let holdMs = 0;
-  for (let attempts = 1, start = FRESH; ; attempts++) {
-    const beganMs = clock.monotonicMs();
-    const keysRead = (): readonly Uint8Array[] => {
-      for (const [name, { key }] of attempt.conditions) keys.set(name, key);
-      return [...keys.values()];
-    };
-    const attempt: Attempt = new Attempt(parts, start, () =>
-      startOf(parts, { keys: keysRead(), turn: turnOf(0) }, parts.timeoutMs(keysRead())),
+  const caller: OptimisticCaller = {
+    clock,
+    random,
+    time: () => {
+      const timeoutMs = parts.timeoutMs(keysRead());
+      return { timeoutMs, deadlineMs: startMs + timeoutMs };
+    },
+    giveBack: (empty, timeoutMs) => commit(empty, timeoutMs).catch(expected),
+  };
+  const snapshotNow = (): Promise<Start> =>
+    startOf(keysRead(), (all) =>
+      parts.snapshot({ keys: all }, parts.timeoutMs(all)).catch(expected),
     );
-    const end = await attempt.run(body);
-    if (!(end instanceof KvError)) return end.result;
-    // The delay shrinks with each conflict. A growing one would let the last winner, which does
-    // not wait at all, starve the other clients.
-    const boundMs = Math.min(DELAY_MAX_MS, DELAY_ATTEMPTS * (clock.monotonicMs() - beganMs));
-    if (attempts > 1 && attempt.next === undefined)
-      await pause(clock, 1 + (boundMs / attempts) * random.nextFloat());
-    const leftMs = startMs + parts.timeoutMs(keysRead()) - clock.monotonicMs();
-    if (leftMs <= 0) throw timedOut(end, attempts);
-    holdMs = Math.min(TURN_MAX_MS, Math.ceil(holdMs + TURN_MS + 2 * attempt.bodyMs));
-    const turn = turnOf(attempt.hasWrites ? holdMs : 0);
-    const next =
-      attempt.next ?? (await startOf(parts, { keys: keysRead(), turn }, leftMs).catch(expected));
-    // Without the conflicts, that read would have had all the time.
-    if (next instanceof KvError)
-      throw next.code === 'KV_READ_TIMEOUT' ? timedOut(next, attempts) : next;
-    start = next;
-  }
-}
-
-async function startOf(
-  parts: TransactionParts,
-  query: SnapshotQuery,
-  leftMs: number,
-): Promise<Start> {
-  const { keys, turn } = query;
-  if (keys.length === 0 || keys.length > TRANSACTION_KEYS_MAX) return FRESH;
-  const snapshot = await parts.snapshot(query, Math.ceil(leftMs)).catch((error: unknown) => {
-    // The keys of several attempts may not fit one snapshot, although those of each fit its commit.
-    const code = error instanceof KvError ? error.code : undefined;
-    if (code === 'KV_VALUE_TOO_LARGE' || code === 'KV_USAGE') return undefined;
-    throw error;
+  const end = await runOptimistically(caller, async (run) => {
+    const read: ReadKeys = (all) =>
+      run.read(
+        all,
+        last?.needsTurn === true,
+        async (query, timeoutMs) =>
+          (query.turn && snapshotRefusal(all)) ??
+          (await parts.snapshot(query, timeoutMs).catch(expected)),
+      );
+    const start = last === undefined ? FRESH : (last.next ?? (await startOf(keysRead(), read)));
+    last = new Attempt(parts, { run, start }, snapshotNow);
+    const ended = await last.run(body);
+    if (ended !== 'in a snapshot') return ended;
+    const { get, scan, close } = await parts.openSnapshot();
+    last = new Attempt(
+      { ...parts, get, scan },
+      { run, start: FRESH, isOneMoment: true },
+      snapshotNow,
+    );
+    const again = await last.run(body).finally(close);
+    assert(again !== 'in a snapshot', 'a function needs only one snapshot');
+    return again;
   });
-  if (snapshot === undefined) return FRESH;
-  const states = keys.map(
-    (key, at) => [key.toHex(), { key, state: snapshot.entries[at]! }] as const,
-  );
-  return { states: new Map(states), turn: turn?.holdMs === 0 ? undefined : turn?.age };
+  if (end instanceof KvError) throw end;
+  return end.result;
 }
 
-function timedOut(conflict: KvError, attempts: number): KvError {
-  return new KvError(
-    'KV_CONTENDED',
-    `the transaction conflicted with other writes until it timed out; in attempt ${attempts}, ${conflict.message}`,
-    { reason: 'contention', condition: conflict.condition, cause: conflict },
-  );
+/** How an attempt ends: with a result, with a conflict, or with the need to run again in a snapshot. */
+type End<T> = { readonly result: T | undefined } | KvError | 'in a snapshot';
+
+interface Beginning {
+  readonly run: OptimisticRun;
+  readonly start: Start;
+  /** Its `get` and `scan` read in an open snapshot. */
+  readonly isOneMoment?: boolean;
+}
+
+type ReadKeys = (keys: readonly Uint8Array[]) => Promise<PartitionSnapshot | KvError>;
+
+/** @throws KvError */
+async function startOf(keys: readonly Uint8Array[], read: ReadKeys): Promise<Start> {
+  if (keys.length === 0) return FRESH;
+  const snapshot = await read(keys);
+  if (!(snapshot instanceof KvError))
+    return new Map(keys.map((key, at) => [key.toHex(), snapshot.entries[at]!]));
+  // The keys of several attempts may not fit one snapshot, although those of each fit its commit.
+  if (snapshot.code === 'KV_VALUE_TOO_LARGE' || snapshot.code === 'KV_USAGE') return FRESH;
+  throw snapshot;
 }
 
 class Attempt implements TransactionScope, EnclosingAttempt {
   /** One for each finished read. Like the other maps, it is keyed by the hex of the key. */
   readonly conditions = new Map<string, Condition>();
-  /** How long the function has taken. */
-  bodyMs = 0;
+  /** The keys that stand for its ranges in a turn. */
+  readonly turnKeys = new Map<string, Uint8Array>();
   /** The snapshot that has shown a conflict. The next attempt can start from it. */
   next: Start | undefined;
   readonly #parts: TransactionParts;
+  readonly #loopRun: OptimisticRun;
   readonly #start: Start;
   readonly #snapshot: () => Promise<Start>;
   readonly #reads = new Map<string, Promise<GetResult>>();
   readonly #writes = new Map<string, TransactionWrite>();
+  readonly #appended: AppendedKey[] = [];
+  readonly #ranges: RangeRead[] = [];
+  /** The stored keys that its scans have covered. */
+  readonly #scanned = new Set<string>();
   readonly #run = new BodyRun();
   /** The snapshot and the single reads from which the function has its values. */
   readonly #moments = new Set<object>();
+  /** Set if all reads of the scope are from one moment. */
+  readonly #moment: object | undefined;
+  #group: ReadGroup<KeyResults> | undefined;
+  #usesScopeScan = false;
   #defaultTtlMs: Promise<number | undefined> | undefined;
 
-  constructor(parts: TransactionParts, start: Start, snapshot: () => Promise<Start>) {
+  constructor(
+    parts: TransactionParts,
+    { run, start, isOneMoment = false }: Beginning,
+    snapshot: () => Promise<Start>,
+  ) {
     this.#parts = parts;
+    this.#loopRun = run;
     this.#snapshot = snapshot;
     this.#start = start;
+    this.#moment = isOneMoment ? start : undefined;
   }
 
-  get hasWrites(): boolean {
-    return this.#writes.size > 0;
+  /** No snapshot has the ranges, so even a function that only scans could fail again without a turn. */
+  get needsTurn(): boolean {
+    return this.#writes.size > 0 || this.#ranges.length > 0;
   }
 
   /** Returns the result of `body`, or the conflict that calls for another attempt. */
-  async run<T>(
-    body: (scope: TransactionScope) => T | Promise<T>,
-  ): Promise<{ readonly result: T | undefined } | KvError> {
+  async run<T>(body: (scope: TransactionScope) => T | Promise<T>): Promise<End<T>> {
     const { clock, context } = this.#parts;
-    const beganMs = clock.monotonicMs();
     let result: T;
     try {
       result = await (context ? context.run(this, () => body(this)) : body(this));
@@ -215,12 +272,12 @@ class Attempt implements TransactionScope, EnclosingAttempt {
       this.#run.threw();
       // The reads happened at different times. Do not report an error about a state that never
       // existed, or that the id's own transaction has left.
-      const end = await this.#commit([], beganMs);
+      const end = await this.#commit([]);
       if (end !== undefined) return end;
       throw error;
     }
     await this.#run.returned(clock);
-    return (await this.#commit([...this.#writes.values()], beganMs)) ?? { result };
+    return (await this.#commit([...this.#writes.values()])) ?? { result };
   }
 
   refuseWrite(key: Uint8Array): void {
@@ -237,12 +294,23 @@ class Attempt implements TransactionScope, EnclosingAttempt {
       );
   }
 
+  refuseRead(namespace: string, what: string): void {
+    if (this.includes(namespace))
+      this.#run.refuse(
+        `${what} cannot take part in transaction(): use t.get or t.scan with a hash tag, or read before or after the transaction`,
+      );
+  }
+
+  includeScan(request: ScanRequest): RangeRead | undefined {
+    if (request.tag.length === 0) this.refuseRead(request.namespace, 'a scan without a hash tag');
+    return this.includes(request.namespace) ? this.#rangeRead(request, false) : undefined;
+  }
+
   include<T extends Found>(
     { namespace, key }: { readonly namespace: string; readonly key: Uint8Array },
     read: Promise<T>,
   ): Promise<T> {
-    const isUsable = namespace === this.#parts.namespace && this.#tagRefusal(key) === undefined;
-    if (this.#run.isOver || !isUsable) return read;
+    if (!this.includes(namespace)) return read;
     return this.#run.reading(read.then((found) => this.#observed(key, found)));
   }
 
@@ -250,15 +318,26 @@ class Attempt implements TransactionScope, EnclosingAttempt {
     return this.#run.reading(this.#get(given, options));
   }
 
+  scan(options: RangeOptions = {}): Scan<Version | undefined> {
+    checkOptions<RangeOptions>(options, RANGE_OPTIONS);
+    this.#admit(rangeOf(options).key);
+    this.#usesScopeScan = true;
+    return this.#parts.scan(options, (request) => this.#rangeRead(request, true));
+  }
+
   put(key: BytesLike, value: BytesLike, options: Expiry = {}): void {
-    checkOptions(options, PUT_EXPIRY);
-    const lifetime = {
-      ttlMs: options.ttlMs ?? undefined,
-      expiresAtMs: options.expiresAtMs ?? undefined,
-    };
-    const refusal = expiresAtRefusal(lifetime);
+    this.#buffer(writeOf({ kind: 'put', key, value, ...lifetimeOf(options) }));
+  }
+
+  append(prefix: BytesLike, value: BytesLike, options: Expiry = {}): AppendedKey {
+    const key = bytesOf('prefix', prefix);
+    const write = writeOf({ kind: 'append', key, value, ...lifetimeOf(options) });
+    const refusal = prefixRefusal(key);
     if (refusal !== undefined) throw refusal;
-    this.#buffer(writeOf({ kind: 'put', key, value, ...lifetime }));
+    this.#writes.set(`${this.#admit(key)} ${this.#appended.length}`, write);
+    const appended = new AppendedKey();
+    this.#appended.push(appended);
+    return appended;
   }
 
   delete(key: BytesLike, options?: never): void {
@@ -275,20 +354,75 @@ class Attempt implements TransactionScope, EnclosingAttempt {
     refuseOptions(options);
     const key = bytesOf('key', given);
     const name = this.#admit(key);
-    const write = this.#written(name);
-    const read = (): Promise<GetResult> =>
-      this.#reads.getOrInsertComputed(name, () => this.#read(key, name));
-    if (write === undefined) return await read();
-    const stored = write.kind === 'add' ? await read() : undefined;
+    const write = this.#writes.get(name);
+    if (write === undefined) return await this.#readOnce(key, name);
+    return resultOf(key, await this.#stateAfter(write));
+  }
+
+  #readOnce(key: Uint8Array, name: string): Promise<GetResult> {
+    return this.#reads.getOrInsertComputed(name, () => this.#read(key, name));
+  }
+
+  async #stateAfter(buffered: TransactionWrite): Promise<KeyState> {
+    const write = this.#effectOf(buffered);
+    const { kind, key } = write;
+    const stored = kind === 'add' ? await this.#readOnce(key, key.toHex()) : undefined;
     const value = valueAfter(write, stored?.value);
     const expiresAtMs = await this.#expiryAfter(write, stored);
-    return resultOf(key, { found: value !== undefined, value, version: undefined, expiresAtMs });
+    return { found: value !== undefined, value, version: undefined, expiresAtMs };
+  }
+
+  includes(namespace: string): boolean {
+    return !this.#run.isOver && namespace === this.#parts.namespace;
+  }
+
+  /** Begins a loop of `t.scan`, or of the client's own `scan`, which may outlast the function. */
+  #rangeRead(request: ScanRequest, isScoped: boolean): RangeRead {
+    const read = new RangeRead(
+      {
+        reading: (page) => {
+          if (isScoped) this.#run.refuseLateCall();
+          // A page of one hash tag is a snapshot.
+          this.#moments.add((isScoped ? this.#moment : undefined) ?? {});
+          return this.#run.reading(page().catch((error: unknown) => this.#explain(error)));
+        },
+        ownWritesIn: async (range) => (isScoped ? await this.#ownWritesIn(range) : []),
+        count: (key) => {
+          if (this.#run.isOver || this.#isTooLarge()) return;
+          this.#scanned.add(key.toHex());
+          if (this.#isTooLarge() && (this.#writes.size > 0 || !isScoped))
+            this.#run.refuse(tooManyScanned());
+        },
+      },
+      request,
+    );
+    const turnKey = rangeTurnKey({ key: request.tag });
+    this.turnKeys.set(turnKey.toHex(), turnKey);
+    this.#ranges.push(read);
+    return read;
+  }
+
+  #isTooLarge(): boolean {
+    return this.#scanned.size > TRANSACTION_KEYS_MAX;
+  }
+
+  #ownWritesIn(range: KeyRange): Promise<readonly OwnWrite[]> {
+    const places = appendedKeys([...this.#writes.values()], LAST_VERSION);
+    const own: Promise<OwnWrite>[] = [];
+    let appends = 0;
+    for (const write of this.#writes.values()) {
+      const isAppend = write.kind === 'append';
+      const key = isAppend ? places[appends++]! : write.key;
+      if (!isInRange(range, key)) continue;
+      own.push(this.#stateAfter(write).then((state) => ({ key, isAppend, ...state })));
+    }
+    return Promise.all(own);
   }
 
   /** Returns the expiry that a write would get if it applied now. */
   async #expiryAfter(write: TransactionWrite, stored?: GetResult): Promise<number | undefined> {
     if (write.kind === 'delete') return undefined;
-    if (write.kind === 'put' && write.expiresAtMs !== undefined)
+    if (write.kind !== 'add' && write.expiresAtMs !== undefined)
       return write.expiresAtMs === 'never' ? undefined : write.expiresAtMs;
     const givenMs = write.ttlMs ?? this.#parts.ttlMs;
     if (givenMs === undefined && stored?.found === true) return stored.expiresAtMs;
@@ -298,36 +432,49 @@ class Attempt implements TransactionScope, EnclosingAttempt {
 
   async #fetchDefaultTtl(key: Uint8Array): Promise<number | undefined> {
     const { snapshot, timeoutMs } = this.#parts;
-    return (await snapshot({ keys: [key], keysOnly: true }, timeoutMs([key])))?.defaultTtlMs;
+    return (await snapshot({ keys: [key], keysOnly: true }, timeoutMs([key]))).defaultTtlMs;
   }
 
   #buffer(write: TransactionWrite): void {
     const name = this.#admit(write.key);
-    this.#writes.set(name, combined(this.#written(name), write));
+    const before = this.#writes.get(name);
+    this.#writes.set(name, combined(before && this.#effectOf(before), write));
   }
 
-  /** Returns the buffered write of a key. A put whose expiry has passed only removes the old value. */
-  #written(name: string): TransactionWrite | undefined {
-    const write = this.#writes.get(name);
-    if (write?.kind !== 'put' || typeof write.expiresAtMs !== 'number') return write;
+  /** A value whose expiry has passed only removes the old one. */
+  #effectOf(write: TransactionWrite): TransactionWrite {
+    if (!('value' in write) || typeof write.expiresAtMs !== 'number') return write;
     return write.expiresAtMs > this.#parts.clock.wallMs()
       ? write
       : { kind: 'delete', key: write.key };
   }
 
   async #read(key: Uint8Array, name: string): Promise<GetResult> {
-    const known = this.#start.states.get(name)?.state;
+    const known = this.#start.get(name);
     if (known !== undefined) {
       this.#observed(key, known, this.#start);
       return resultOf(key, { ...known, value: known.value && copyBytes(known.value) });
     }
-    const result = await this.#parts.get(key).catch((error: unknown) => {
-      const isRefused = error instanceof KvError && error.code === 'KV_LEVEL_NOT_HERE';
-      if (!isRefused || this.#parts.isLevelGiven) throw error;
-      const message = 'transaction() needs a namespace in serial mode';
-      throw new KvError('KV_LEVEL_NOT_HERE', message, { cause: error });
-    });
-    return this.#observed(key, result);
+    if (this.#group?.isOpen !== true) this.#group = new ReadGroup((keys) => this.#readGroup(keys));
+    const at = this.#group.add(key);
+    const results = await this.#group.result;
+    const result = results?.[at] ?? (await this.#parts.get(key).catch(expected));
+    if (result instanceof KvError) this.#explain(result);
+    return this.#observed(key, result, this.#moment ?? results);
+  }
+
+  /** Returns undefined if each key needs a get of its own. */
+  #readGroup(keys: readonly Uint8Array[]): Promise<KeyResults> | undefined {
+    if (this.#moment !== undefined || keys.length < TOGETHER_KEYS) return undefined;
+    return this.#parts.getTogether(keys);
+  }
+
+  /** Throws the error of a read, without naming a level that the caller did not choose. */
+  #explain(error: unknown): never {
+    const isRefused = error instanceof KvError && error.code === 'KV_LEVEL_NOT_HERE';
+    if (!isRefused || this.#parts.isLevelGiven) throw error;
+    const message = 'transaction() needs a namespace in serial mode';
+    throw new KvError('KV_LEVEL_NOT_HERE', message, { cause: error });
   }
 
   /** If a key is read twice, the commit checks the first state, and so fails if they differ. */
@@ -340,54 +487,79 @@ class Attempt implements TransactionScope, EnclosingAttempt {
   /** Checks that the key can be used now, and returns its name in the maps. */
   #admit(key: Uint8Array): string {
     this.#run.refuseLateCall();
-    const refusal = this.#tagRefusal(key);
+    const { tag } = this.#parts;
+    const refusal = tag && partitionRefusal(tag, key);
     if (refusal !== undefined) throw refusal;
     return key.toHex();
   }
 
-  #tagRefusal(key: Uint8Array): KvError | undefined {
-    const { tag } = this.#parts;
-    return tag && partitionRefusal(tag, key);
-  }
-
   /** Returns the conflict, or an empty result if another call has applied the id. */
-  async #commit(
-    writes: readonly TransactionWrite[],
-    beganMs: number,
-  ): Promise<KvError | { readonly result: undefined } | undefined> {
-    const { clock, hasId, commit } = this.#parts;
-    const { states, turn } = this.#start;
+  async #commit(writes: readonly TransactionWrite[]): Promise<End<never> | undefined> {
+    const { hasId } = this.#parts;
     this.#run.throwSlip();
-    this.bodyMs = clock.monotonicMs() - beganMs;
-    const conditions = new Map(this.conditions);
+    const ranges = conditionsOf(this.#ranges);
+    const conditions = [...this.conditions.values(), ...ranges];
     // A single read is already linearizable, and so is one snapshot.
     const isValid = writes.length === 0 && this.#moments.size < 2;
-    if (writes.length === 0 && !hasId && turn === undefined) {
-      if (isValid) return undefined;
-      // A commit would lock the keys, and a snapshot seldom does.
-      const now = await this.#snapshot();
+    const mayUseSnapshot =
+      writes.length === 0 && !hasId && this.#usesScopeScan && this.#moment === undefined;
+    if (writes.length === 0 && !hasId) {
+      if (isValid || conditions.length === 0) return undefined;
+      const now = ranges.length > 0 ? FRESH : await this.#snapshot();
       if (now !== FRESH) return this.#conflictWith(now, conditions);
+      // A commit locks nothing only within one partition.
+      const partitions = new Set(conditions.map(({ key }) => partitionOf(key).toHex()));
+      if (mayUseSnapshot && (partitions.size > 1 || this.#isTooLarge())) return 'in a snapshot';
     }
-    // A commit ends the turn only in the partitions of its keys.
-    for (const [name, { key, state }] of turn === undefined ? [] : states)
-      if (conditions.size < TRANSACTION_KEYS_MAX) conditions.set(name, conditionOf(key, state));
-    try {
-      const { repeated } = await commit({ conditions: [...conditions.values()], writes }, turn);
-      return hasId && repeated === true ? { result: undefined } : undefined;
-    } catch (error) {
-      const isConflict = error instanceof KvError && error.code === 'KV_CONDITION_FAILED';
-      if (isConflict && error.outcome === 'not_applied') return isValid ? undefined : error;
-      throw error;
-    }
+    if (this.#isTooLarge()) throw tooManyScanned();
+    const end = await this.#send(this.#loopRun.commitOf({ conditions, writes }));
+    if (isConflict(end) && mayUseSnapshot) return 'in a snapshot';
+    if (isConflict(end)) return isValid ? undefined : end;
+    if (end instanceof KvError) throw end;
+    if (hasId && end.repeated === true) return { result: undefined };
+    for (const [at, key] of appendedKeys(writes, end.version).entries())
+      this.#appended[at]!.assign(key);
+    return undefined;
   }
 
-  #conflictWith(now: Start, conditions: ReadonlyMap<string, Condition>): KvError | undefined {
+  /** Until an upgrade is finished, no node checks a range. The client's own scans then go unchecked. */
+  async #send(commit: OptimisticCommit): Promise<Committed | KvError> {
+    const end = await this.#parts.commit(commit).catch(expected);
+    const isTooEarly =
+      end instanceof KvError &&
+      end.reason === 'unfinished-upgrade' &&
+      end.outcome === 'not_applied';
+    if (!isTooEarly || this.#usesScopeScan) return end;
+    const conditions = commit.conditions.map((one): Condition =>
+      one.kind === 'range' ? { kind: 'absent', key: rangeTurnKey(one) } : one,
+    );
+    return await this.#parts.commit({ ...commit, conditions }).catch(expected);
+  }
+
+  #conflictWith(now: Start, conditions: readonly Condition[]): KvError | undefined {
     this.next = now;
-    return conditionsRefusal([...conditions.values()], (key) => {
-      const { value, version } = now.states.get(key.toHex())?.state ?? {};
+    return conditionsRefusal(conditions, (key) => {
+      const { value, version } = now.get(key.toHex()) ?? {};
       return value && version && { value, version };
     });
   }
+}
+
+function tooManyScanned(): KvError {
+  return badUsage(
+    `a transaction that writes can read at most ${TRANSACTION_KEYS_MAX} keys: scan a smaller range, or set a limit`,
+  );
+}
+
+function lifetimeOf(options: Expiry): Expiry {
+  checkOptions(options, PUT_EXPIRY);
+  const lifetime = {
+    ttlMs: options.ttlMs ?? undefined,
+    expiresAtMs: options.expiresAtMs ?? undefined,
+  };
+  const refusal = expiresAtRefusal(lifetime);
+  if (refusal !== undefined) throw refusal;
+  return lifetime;
 }
 
 function conditionOf(key: Uint8Array, { found, version }: Found): Condition {
@@ -409,7 +581,7 @@ function combined(first: TransactionWrite | undefined, second: TransactionWrite)
 
 function valueAfter(write: TransactionWrite, before?: Uint8Array): Uint8Array | undefined {
   if (write.kind === 'add') return added(write, before);
-  return write.kind === 'put' ? copyBytes(write.value) : undefined;
+  return write.kind === 'delete' ? undefined : copyBytes(write.value);
 }
 
 function added(

@@ -4,6 +4,7 @@ import type { ChangesRequest, ChangesResult } from '../core/feed/feed-messages.j
 import type { ClientRequest, ClientResult } from '../core/operations.js';
 import type { ScanRequest, ScanResult } from '../core/scan/scan-messages.js';
 import type { LoginCalls } from '../core/security/login-calls.js';
+import type { LeaseRequest, SnapshotLease } from '../core/snapshot.js';
 import type { DescribeQuery, DescribeView } from '../core/views/describe-views.js';
 
 /** The address of a node's client listener. */
@@ -67,6 +68,8 @@ export interface ClientConnection {
   scan?(request: ScanRequest, timeoutMs: number): Promise<ScanResult>;
   /** Fetches one page of a change feed. Absent if the transport has none. */
   changes?(request: ChangesRequest, timeoutMs: number): Promise<ChangesResult>;
+  /** Opens, renews or closes a snapshot. Absent if the transport has none. */
+  lease?(request: LeaseRequest, timeoutMs: number): Promise<SnapshotLease>;
   close(): void;
 }
 

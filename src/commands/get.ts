@@ -1,5 +1,5 @@
 import { writeFile } from 'node:fs/promises';
-import { Args, Flags } from '@oclif/core';
+import { Args, Flags, type Interfaces } from '@oclif/core';
 import { ClientCommand } from '../cli/client-command.js';
 import { EXIT } from '../cli/errors/exit-codes.js';
 import { KEY_FLAGS, LEVEL_FLAGS, pathFlag } from '../cli/flags.js';
@@ -9,9 +9,11 @@ import {
   requireKey,
   runBatch,
   runOnKeys,
+  type BatchStart,
   type FinishedKey,
 } from '../cli/keys/key-operations.js';
 import { parseKey } from '../cli/keys/keys.js';
+import { holdSnapshot, offersMoment } from '../cli/keys/one-moment.js';
 import { ignoreFieldsFlag } from '../cli/keys/record-flags.js';
 import { siblingCount, siblingLines } from '../cli/keys/siblings.js';
 import {
@@ -26,7 +28,8 @@ import { getItem } from '../cli/output/results.js';
 import { keyCommand, showKey } from '../cli/output/show-key.js';
 import type { ReadResult } from '../client/client.js';
 import type { GetResult } from '../client/get-result.js';
-import { badUsage, KvError } from '../core/errors.js';
+import type { Snapshot } from '../client/snapshot.js';
+import { badUsage, expected, KvError } from '../core/errors.js';
 import { errorMessage } from '../stdx/as-error.js';
 import { parseDuration } from '../stdx/duration.js';
 import { quoted } from '../stdx/nearest.js';
@@ -41,6 +44,19 @@ const maxStaleFlag = Flags.custom<number>({
   },
 });
 
+type GetFlags = Partial<Interfaces.InferredFlags<typeof Get.flags & typeof Get.baseFlags>>;
+
+/** Names the flag that prevents a read of one moment. A trace and a cached copy each belong to one key. */
+function keyByKeyFlagOf({
+  trace,
+  verbose,
+  'max-stale': maxStaleMs = 0,
+}: GetFlags): string | undefined {
+  if (trace === true) return '--trace';
+  if (verbose === true) return '--verbose';
+  return maxStaleMs > 0 ? '--max-stale' : undefined;
+}
+
 /** Reads keys and prints their values byte for byte. */
 export default class Get extends ClientCommand {
   static override readonly summary = 'read one or more keys';
@@ -50,6 +66,8 @@ export default class Get extends ClientCommand {
 With several keys, each result is the key, a tab, the length in bytes, a newline, the value and another newline.
 
 With --batch, each input line is a key, or JSON such as {"key":"a"}; a file from \`kv export\` also works. The output is one line of JSON for each, in order.
+
+In a serial namespace, several keys are read at one moment, and so are those of a --batch file. The lines of a pipe are read as they arrive, unless you pass --snapshot. With --trace, -v or --max-stale, each key is read by itself, and a warning says so.
 
 Exits with 3 if any key is not found. Exits with 4 if a key has several siblings, and prints them all.`;
 
@@ -81,6 +99,11 @@ Exits with 3 if any key is not found. Exits with 4 if a key has several siblings
       summary: 'read keys from a file or standard input, and print JSON Lines',
       exclusive: ['out', 'raw', 'hex'],
     }),
+    snapshot: Flags.boolean({
+      summary: 'read a batch at one moment; needs serial mode [default: for a file]',
+      allowNo: true,
+      dependsOn: ['batch'],
+    }),
     'max-stale': maxStaleFlag({
       summary: "accept a copy up to this old from a router's cache, or from earlier in a batch",
     }),
@@ -99,12 +122,12 @@ Exits with 3 if any key is not found. Exits with 4 if a key has several siblings
     const { flags, args, raw } = await this.parse(Get);
     const encoding = flags['key-encoding'];
     const options = { maxStaleMs: flags['max-stale'], ...operationOptions(flags) };
+    const { namespace = 'default' } = flags;
+    const keyByKeyFlag = keyByKeyFlagOf(flags);
     if (flags.batch) {
-      await runBatch(
-        this,
-        { flags, raw, files: args.key ?? [] },
-        { kind: 'get', encoding, options },
-      );
+      const snapshotOf = this.#snapshotOf.bind(this, flags);
+      const call = { flags, raw, files: args.key ?? [], snapshotOf };
+      await runBatch(this, call, { kind: 'get', encoding, options });
       return;
     }
     const keys = requireKey(args.key).map((text) => parseKey(text, encoding));
@@ -116,6 +139,10 @@ Exits with 3 if any key is not found. Exits with 4 if a key has several siblings
       flags,
       raw,
       run: (client, key) => client.get(key, options),
+      runMany: async (client) => {
+        const warned = offersMoment(this, { client, namespace, keyByKeyFlag }).catch(expected);
+        return await client.getMany(keys, options).finally(() => warned);
+      },
     });
     const missing = items.filter(({ result }) => !result.found);
     if (!this.wantsJson)
@@ -133,7 +160,6 @@ Exits with 3 if any key is not found. Exits with 4 if a key has several siblings
       await this.#save(flags.out, items[0]!, form);
       return;
     }
-    const { namespace = 'default' } = flags;
     const documents = items.map(({ key, result }) => ({
       ...getItem(key, encoding, result),
       namespace,
@@ -158,6 +184,23 @@ Exits with 3 if any key is not found. Exits with 4 if a key has several siblings
       await this.note('hidden characters are shown as escapes; --raw prints the exact bytes');
     if (divided.length > 0 && !this.wantsJson)
       await this.note(adviceLines(['kv help siblings resolve'], this.noteOptions).join('\n'));
+  }
+
+  /** A pipe's writer may expect each line to see the writes before it, so it gets no snapshot unasked. */
+  async #snapshotOf(
+    flags: GetFlags,
+    { input, ...connection }: BatchStart,
+  ): Promise<Snapshot | undefined> {
+    const { namespace = 'default', consistency: level, snapshot } = flags;
+    const reading = { namespace, level, ...connection };
+    if (snapshot === true) return await holdSnapshot(this, reading);
+    if (snapshot === false) return undefined;
+    // If no node responds, the batch reports that for each of its keys.
+    const asked = { keyByKeyFlag: keyByKeyFlagOf(flags), ...reading };
+    if ((await offersMoment(this, asked).catch(expected)) !== true) return undefined;
+    if (input.isFile) return await holdSnapshot(this, reading);
+    await this.note('note: each key of a pipe is read by itself; for one moment, add --snapshot');
+    return undefined;
   }
 
   /** Names the keys with several siblings. @throws KvError KV_SIBLINGS if one value is required */

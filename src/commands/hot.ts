@@ -11,6 +11,8 @@ export default class Hot extends ClientCommand {
 
   static override readonly description = `Lists the keys with at least ${HOT_LIMITS.listedPerSecond} operations a second over all nodes, as an average of the last 10 seconds. A key is hot from ${HOT_LIMITS.hotPerSecond}. In LOAD/S, which decides that, an operation counts once more for each 16 KiB.
 
+It also lists the contended keys of serial namespaces, whatever their rates. WAITERS is the average number of calls that waited for the locks of a key. A key is contended from ${HOT_LIMITS.contendedWaiters}.
+
 SHARE is the key's part of all operations. LIMITED/S is how many of its operations a limit refused. {TAG}* stands for all keys with that hash tag. A key is shown as (hidden) unless you have the reader role for its namespace.
 
 With --since, each row shows the busiest 10 seconds of its key. Nodes remember them for an hour, or until they restart.`;

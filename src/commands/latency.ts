@@ -17,7 +17,7 @@ const INTERVAL_MS = 2000;
 export default class Latency extends ClientCommand {
   static override readonly summary = 'show why requests fail or are slow, and on which node';
 
-  static override readonly description = `Failed attempts come first, with their rate and commonest error. The causes of delay follow, with their evidence, the largest first. Otherwise it says that the nodes are fast, that there are too few requests, or that it does not know. The exit code is 0 in each case.
+  static override readonly description = `Failed attempts come first, with their rate and commonest error. The causes of delay follow, with their evidence, the largest first. Otherwise it says that the nodes are fast, that there are too few requests, or that it does not know. The exit code is 0 in each case. The most contended keys of serial namespaces follow, with their waiters, as in kv hot.
 
 The percentiles run from the moment at which a node reads a request to its response, and leave out the attempts that it refused. FAILED is a share of the node's attempts, which include retries. CLIENTS, BACKGROUND and WAITS FOR CPU are shares of the node's time. CACHE is the share of reads that the record cache answered. In a stall, a node answers nothing.
 

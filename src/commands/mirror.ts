@@ -14,9 +14,10 @@ import { loadCursor } from '../cli/feed/mirror-cursor.js';
 import { MirrorSide, NO_STAMP } from '../cli/feed/mirror-side.js';
 import { mirror } from '../cli/feed/mirror.js';
 import { claimTarget, type CursorState } from '../cli/feed/ownership.js';
+import { partialMarks } from '../cli/feed/partial-mark.js';
 import { renderVerify, titleOf, verifyItem } from '../cli/feed/render-verify.js';
 import { UndoFile } from '../cli/feed/undo-file.js';
-import { verify, wrongKeys, type VerifyReport } from '../cli/feed/verify.js';
+import { clearMarkIfWhole, verify, wrongKeys, type VerifyReport } from '../cli/feed/verify.js';
 import { LEVEL_FLAGS, pathFlag } from '../cli/flags.js';
 import { LiveText } from '../cli/output/live-text.js';
 import { cleanText } from '../cli/output/show-key.js';
@@ -24,6 +25,7 @@ import { chooseDestination } from '../cli/security/destination.js';
 import type { KvClient } from '../client/client.js';
 import { systemEnv } from '../client/grpc/system-env.js';
 import { badUsage } from '../core/errors.js';
+import { PARTIAL_MARK_STALE_MS } from '../core/feed/mirror-marks.js';
 import { SystemClock } from '../host/system-clock.js';
 import { formatDuration } from '../stdx/duration.js';
 import { shellQuote } from '../stdx/shell-words.js';
@@ -38,6 +40,8 @@ export default class Mirror extends ClientCommand {
   static override readonly description = `Copies every key, and then applies the change feed, with deletions and expiries. The source needs its feed on, and the target namespace must exist. It should be empty, and have no other writers.
 
 The cursor file is saved only after the target has stored the changes before it. After a crash, run the same command to resume. Without --follow, the command ends once it has copied every write that was acknowledged before it began. Between serial namespaces, it then copies the ids of the writes, so that a retry does not apply again in the target. So does a mend. Storing ids needs the admin role.
+
+The copy of a serial namespace goes from one moment of its source to the next, so it holds whole transactions. During the first copy or a large backlog, and with --worker, the target is marked as a partial copy, which \`kv namespace show\` reports.
 
 --verify compares the keys, values and expiries of both sides, changes nothing, and exits with 5 if they differ. --mend also corrects the target, and deletes its keys that the source lacks. With --cursor-file, it then mirrors from a new cursor: use that after a gap, or to change the number of workers. If the source did not make the copy, or was restored since, the target may hold the only copy of some keys: the command then asks before it deletes or overwrites them.
 
@@ -99,6 +103,8 @@ Before --mend, or the first copy, overwrites or deletes a value, it saves it in 
   #undoFile: UndoFile | undefined;
   #importCommand = (files: readonly string[]): string => files.join(' ');
   #progress: ProgressLine | undefined;
+  /** The time of the source that the copy shows, or null while it is between two. */
+  #moment: string | null | undefined;
 
   /** A mirror that follows may outlive the endpoints of both sides, so it uses all members. */
   protected override clusterOptions(): ClusterOptions {
@@ -262,8 +268,10 @@ Before --mend, or the first copy, overwrites or deletes a value, it saves it in 
   async #compare(flags: MirrorFlags, pair: MirrorPair): Promise<void> {
     const { mend } = flags;
     const beganMs = performance.now();
+    await checkSource(pair, { overwrites: mend, follows: false });
     if (mend) await this.#claim(flags, pair, 'none');
     const report = await this.#verify(pair, mend);
+    if (mend) await clearMarkIfWhole(pair);
     const copiedIds = mend ? await this.#copyIds(flags, pair) : undefined;
     const unsure = report.unsettled > 0 ? EXIT.unverified : EXIT.done;
     await this.#printEnd(
@@ -299,6 +307,8 @@ Before --mend, or the first copy, overwrites or deletes a value, it saves it in 
     const fresh = flags.mend ? await client.changes({ signal, ...options }).ready() : undefined;
     const wayBack = this.#wayBack(flags, pair);
     const { cursor, state } = await loadCursor(cursorFile, pair, { path, fresh, wayBack });
+    const overwrites = flags.mend || cursor === undefined;
+    await checkSource(pair, { overwrites, follows: flags.follow });
     await this.#claim(flags, pair, state);
     const feed = { cursor: fresh ?? cursor, ...options };
     let report: VerifyReport | undefined;
@@ -324,6 +334,7 @@ Before --mend, or the first copy, overwrites or deletes a value, it saves it in 
       feed,
       cursorFile,
       onCaughtUp,
+      onMoment: (timeMs) => this.#noteMoment(pair, timeMs),
       copyIds: copyIdsOnce,
       ...pair,
     }).catch((error: unknown) => {
@@ -331,11 +342,28 @@ Before --mend, or the first copy, overwrites or deletes a value, it saves it in 
       throw cursorFile.explain(error, { text, hints: wayBack.hints });
     });
     await cursorFile.save();
-    const counts = { changes, copiedIds, ...(report && verifyItem(report, true)) };
+    const counts = {
+      changes,
+      copiedIds,
+      moment: this.#moment ?? undefined,
+      ...(report && verifyItem(report, true)),
+    };
     const result = { ...resultOf(pair, beganMs), ...counts };
     const mended = report ? `mended ${countOf(wrongKeys(report), 'key')} and ` : '';
     const text = `${mended}copied ${countOf(changes, 'change')} to ${title} from ${pair.source.title} in ${formatDuration(result.tookMs)}\n`;
     await this.#printEnd(result, text);
+  }
+
+  /** Says when the copy of a serial namespace leaves its source's moments, and when it is back. */
+  async #noteMoment({ target }: MirrorPair, timeMs: number | undefined): Promise<void> {
+    const wasBetween = this.#moment === null;
+    this.#moment = timeMs === undefined ? null : new Date(timeMs).toISOString();
+    if (wasBetween === (this.#moment === null)) return;
+    await this.note(
+      this.#moment === null
+        ? `copying key by key, so ${target.title} is a partial copy for now: it may hold part of a transaction`
+        : `the copy is whole: it shows its source as of ${this.#moment}`,
+    );
   }
 
   /** The variables name the source's endpoints and login, so the target ignores them. */
@@ -365,6 +393,29 @@ Before --mend, or the first copy, overwrites or deletes a value, it saves it in 
 }
 
 const SOURCE_VARIABLES = /^KV_(?:ENDPOINTS|CONTEXT|CA|CERT|CERT_KEY|USER|PASSWORD|PASSWORD_FILE)$/;
+
+/**
+ * Keeps a copy that is between two moments from replacing data. A mirror that follows may start while
+ * another one completes that copy, and passes its mark on until then. @throws KvError KV_USAGE
+ */
+async function checkSource(
+  pair: MirrorPair,
+  { overwrites, follows }: Readonly<Record<'overwrites' | 'follows', boolean>>,
+): Promise<void> {
+  const { source, warn } = pair;
+  const marks = await partialMarks(source, pair);
+  if (marks.length === 0) return;
+  const fact = `the source, ${source.title}, is a partial copy, so it may hold part of a transaction`;
+  const isFilling = marks.some(
+    ({ version }) => source.nowMs() - version.ms < PARTIAL_MARK_STALE_MS,
+  );
+  if (overwrites && !(follows && isFilling))
+    throw badUsage(
+      `${fact}: let its mirror catch up. If that mirror's source is lost, restore a backup instead, or check and correct the copy, and then accept it. Nothing was done`,
+      { hints: ['kv help namespace accept-copy'] },
+    );
+  warn({ code: 'KV_COPY_PARTIAL', message: fact });
+}
 
 function targetName(flags: MirrorFlags): string {
   return flags['to-namespace'] ?? flags.namespace ?? 'default';

@@ -4,12 +4,14 @@ import { ClientCommand } from '../cli/client-command.js';
 import { Interrupted } from '../cli/errors/exit-codes.js';
 import { durationFlag, KEY_FLAGS, LEVEL_FLAGS } from '../cli/flags.js';
 import { parseKey } from '../cli/keys/keys.js';
+import { hasSnapshots, holdSnapshot, snapshotTokenFlag } from '../cli/keys/one-moment.js';
 import { ScanPrinter } from '../cli/keys/scan-printer.js';
 import { NAMESPACE_FLAG } from '../cli/namespace/namespace-flags.js';
 import { LiveText } from '../cli/output/live-text.js';
 import { ReaderGone } from '../cli/output/output.js';
 import { cleanText } from '../cli/output/show-key.js';
-import { START_CURSOR, type ScanOptions } from '../client/scan.js';
+import type { KvClient } from '../client/client.js';
+import { START_CURSOR, type ScanOptions, type ScanPage } from '../client/scan.js';
 import { badUsage, KvError } from '../core/errors.js';
 import { hashTagOf } from '../core/ring/token.js';
 import { shellQuote } from '../stdx/shell-words.js';
@@ -18,7 +20,8 @@ import { countOf } from '../stdx/wording.js';
 type ScanFlags = Interfaces.InferredFlags<typeof Scan.flags>;
 
 const NO_SNAPSHOT =
-  'warning: this scan takes several pages, so it is no snapshot and may show part of a transaction';
+  'warning: this scan takes several pages, so it may show part of a transaction; to read one moment, add --snapshot';
+const IN_PARTS = 'to read one moment in parts, use --snapshot-token';
 
 /** Lists or counts the keys of a namespace. */
 export default class Scan extends ClientCommand {
@@ -27,6 +30,8 @@ export default class Scan extends ClientCommand {
   static override readonly description = `Keys come in token order, which looks random. Keys with the same {hash tag} come in key order: --from and --to select a range of them, and --reverse starts at its end. A scan without a hash tag examines the whole namespace, even with a prefix.
 
 A terminal gets a table with shortened values. A pipe gets one line per value: the key, a tab and the value. Binary is shown as 0x and hex, and a value with control characters as a JSON string. -o wide adds sizes and times. For exact bytes, use -o ndjson.
+
+With --snapshot, a serial namespace is read as it was at one moment, and no writer waits for that.
 
 A scan that stops early prints a cursor from which to continue. --timeout applies to each page.`;
 
@@ -63,8 +68,9 @@ A scan that stops early prints a cursor from which to continue. --timeout applie
       summary: 'print keys without fetching their values',
     }),
     snapshot: Flags.boolean({
-      summary: 'fail unless all keys are from one instant; needs a hash tag',
+      summary: 'read all keys as they were at one moment; needs serial mode',
     }),
+    'snapshot-token': snapshotTokenFlag(),
     count: Flags.boolean({ summary: 'print only the number of matching keys' }),
     limit: Flags.custom<number>({
       helpValue: 'N',
@@ -81,16 +87,24 @@ A scan that stops early prints a cursor from which to continue. --timeout applie
 
   protected override readonly describesFirst = true;
 
+  /** The scan's snapshot ends with the command, so no cursor continues it. */
+  #hasOwnSnapshot = false;
+
   async run(): Promise<void> {
     const { flags, args } = await this.parse(Scan);
     const options = optionsOf(args.prefix, flags);
     const printer = this.#printerFor(flags);
+    this.#hasOwnSnapshot = flags.snapshot && flags['snapshot-token'] === undefined;
+    if (this.#hasOwnSnapshot && ![undefined, '', START_CURSOR].includes(flags.cursor))
+      throw badUsage(`the snapshot of this cursor has ended with its scan: ${IN_PARTS}`, {
+        hints: ['kv help snapshot open'],
+      });
     if (flags.tag !== undefined && [options.from, options.to].some(lacksTag))
       await this.note('note: --from and --to are compared with whole keys, including their {tag}');
     try {
       await this.withClient(flags, async (client, signal) => {
         let hasWarned = false;
-        for await (const page of client.scan({ signal, ...options }).pages()) {
+        for await (const page of await this.#pages(client, { signal, ...options }, flags)) {
           if (page.isSnapshot === false && !hasWarned) await this.note(NO_SNAPSHOT);
           hasWarned ||= page.isSnapshot === false;
           await printer.add(page);
@@ -111,6 +125,25 @@ A scan that stops early prints a cursor from which to continue. --timeout applie
     else if (printer.count === 0) await this.note(emptyText(args.prefix, flags));
     else if (this.renderOptions.bounded && !flags.count)
       await this.note(countOf(printer.count, 'key'));
+  }
+
+  async #pages(
+    client: KvClient,
+    options: ScanOptions,
+    { 'snapshot-token': token }: ScanFlags,
+  ): Promise<AsyncIterable<ScanPage>> {
+    const { namespace = 'default', level, snapshot: _snapshot, ...filter } = options;
+    // Before the upgrade is finished, only the keys of one tag can be a snapshot.
+    const opens = this.#hasOwnSnapshot && hasSnapshots(await client.describe());
+    if (!opens && token === undefined) return client.scan(options).pages();
+    const snapshot = await holdSnapshot(this, {
+      client,
+      namespace,
+      token,
+      level,
+      signal: options.signal,
+    });
+    return snapshot.scan(filter).pages();
   }
 
   #printerFor(flags: ScanFlags): ScanPrinter {
@@ -157,8 +190,9 @@ A scan that stops early prints a cursor from which to continue. --timeout applie
       '--cursor',
       cursor,
     );
+    const next = `to continue,\ntry: kv scan ${cleanText(words.map(shellQuote).join(' '))}`;
     await this.note(
-      `stopped after ${countOf(count, 'key')}; to continue,\ntry: kv scan ${cleanText(words.map(shellQuote).join(' '))}`,
+      `stopped after ${countOf(count, 'key')}; ${this.#hasOwnSnapshot ? IN_PARTS : next}`,
     );
   }
 }

@@ -75,6 +75,11 @@ export interface AdminCalls {
   changeTopology(request: TopologyChangeRequest, timeoutMs: number): Promise<TopologyView>;
   /** Makes the receiving node redirect clients, or accept them again. */
   drain(drained: boolean, timeoutMs: number): Promise<DrainView>;
+  /** Ends an open snapshot on all nodes. */
+  endSnapshot(
+    query: { readonly id: string },
+    timeoutMs: number,
+  ): Promise<{ readonly isFound: boolean }>;
   /** Starts, shows or cancels a backup that the receiving node drives, or sets the schedule. */
   backup(call: BackupCall, timeoutMs: number): Promise<BackupResult>;
   /** Reads one page of the receiving node's audit log. */

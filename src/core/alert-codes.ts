@@ -322,6 +322,18 @@ export const ALERTS = {
     next: 'Look at the keys with --verify. If the source is right, and the target should hold no other keys, repeat the command with --mend.',
     degrades: 'never',
   },
+  KV_COPY_PARTIAL: {
+    means:
+      "A mirror's copy is between two moments of its serial source, so it may hold part of a transaction.",
+    next: 'Let the mirror catch up. If its source is lost, restore a backup, or correct the copy and accept it.',
+    degrades: 'never',
+  },
+  KV_NO_SNAPSHOT: {
+    means:
+      "A command read a serial namespace key by key, because of a flag or because the cluster's upgrade is not finished.",
+    next: 'Leave out the flag that the warning names, or finish the upgrade. Otherwise, stop the writers while you read.',
+    degrades: 'never',
+  },
   KV_TTL_IGNORED: {
     means: "A mirror keeps keys without an expiry for ever, despite its target's default TTL.",
     next: 'Add --apply-default-ttl to let them expire, or --no-default-ttl to keep them without this warning.',

@@ -17,8 +17,10 @@ export const ERROR_REASONS = [
   ...['older-release', 'missing-method'],
   // A file was refused.
   ...['first-row-too-large'],
-  // Other transactions held the keys. A feature waits for `kv cluster upgrade --finish`.
-  ...['contention', 'unfinished-upgrade'],
+  // Other transactions held the keys, or more wait for them than can be served in time.
+  ...['contention', 'surplus'],
+  // A feature waits for `kv cluster upgrade --finish`.
+  'unfinished-upgrade',
 ] as const;
 
 export type ErrorReason = (typeof ERROR_REASONS)[number];
@@ -29,6 +31,7 @@ interface FactTypes {
   readonly subject: string;
   readonly brief: string;
   readonly highestBoot: number;
+  readonly isFinal: boolean;
 }
 
 /**
@@ -37,7 +40,9 @@ interface FactTypes {
  * The build strips the exact types, by their tags.
  */
 export type OpenFacts = {
-  readonly [Name in 'reason' | 'subject' | 'brief' | 'highestBoot']?: FactTypes[Name] | undefined;
+  readonly [Name in 'reason' | 'subject' | 'brief' | 'highestBoot' | 'isFinal']?:
+    | FactTypes[Name]
+    | undefined;
 };
 
 /** What callers need to know of an error besides its code. Each field is absent unless it applies. */
@@ -50,4 +55,6 @@ export interface ErrorFacts extends OpenFacts {
   readonly brief?: string | undefined;
   /** For KV_ROLLED_BACK and KV_CLONE: the highest boot that the node is known to have reached. @internal */
   readonly highestBoot?: number | undefined;
+  /** For a refused serial write: whether no other copy of the request can still apply. @internal */
+  readonly isFinal?: boolean | undefined;
 }

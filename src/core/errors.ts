@@ -97,6 +97,11 @@ export const ERRORS = {
     'The change feed cannot continue from the cursor: it is too old, or its history is lost.',
     'If the cluster has lost data, first bring it back from the copy. Then repeat a mirror with --mend; other consumers fill a new copy from a snapshot.',
   ),
+  KV_SNAPSHOT_ENDED: row(
+    [65, 'FAILED_PRECONDITION', false],
+    'The snapshot has ended, so its moment can no longer be read. The message says why.',
+    'Open a new snapshot, and read from the start.',
+  ),
   KV_WRONG_MODE: row(
     [2, 'FAILED_PRECONDITION', false],
     "The namespace's mode does not support this operation.",
@@ -448,6 +453,8 @@ export class KvError extends Error {
   declare readonly brief: string | undefined;
   /** @internal */
   declare readonly highestBoot: number | undefined;
+  /** @internal */
+  declare readonly isFinal: boolean | undefined;
 
   constructor(code: ErrorCode, message: string, options: KvErrorOptions = {}) {
     const { cause } = options;
@@ -467,13 +474,14 @@ export class KvError extends Error {
     const wrapped =
       this.cause instanceof KvError && this.cause.code === code ? this.cause : options;
     const { reason, subject } = options.reason === undefined ? wrapped : options;
-    const { brief, highestBoot } = options;
+    const { brief, highestBoot, isFinal } = options;
     // A subclass may have its own accessor or method of such a name.
     const isFree = (name: keyof ErrorFacts): boolean => !(name in this);
     if (reason !== undefined && isFree('reason')) this.reason = reason;
     if (subject !== undefined && isFree('subject')) this.subject = subject;
     if (typeof brief === 'string' && isFree('brief')) this.brief = boundedText(brief, TEXT_MAX);
     if (highestBoot !== undefined && isFree('highestBoot')) this.highestBoot = highestBoot;
+    if (isFinal !== undefined && isFree('isFinal')) this.isFinal = isFinal;
     if (this.replicas.length > 0) abridge(this, 'replicas');
     if (this.condition !== undefined) {
       const { key, value } = this.condition;

@@ -9,6 +9,10 @@ import { KvError } from './errors.js';
 export const FEATURES = {
   namespaceIds: { format: 13, title: 'ids that hold in a whole namespace' },
   commitTtls: { format: 13, title: "TTLs that count from a transaction's commit" },
+  sharedLocks: { format: 13, title: 'shared locks, and batches of busy keys' },
+  rangesAndAppends: { format: 13, title: 'ranges and appends in transactions' },
+  amendments: { format: 13, title: 'transactions with two ballots instead of four' },
+  snapshots: { format: 13, title: 'snapshots of whole namespaces' },
 } as const;
 
 /** The format to which `kv cluster upgrade --finish` raises a cluster. */
@@ -20,6 +24,15 @@ export function isAvailable(
   feature: keyof typeof FEATURES,
 ): boolean {
   return finishedFormat >= FEATURES[feature].format;
+}
+
+/** Builds the refusal of a call that needs a feature which is not available yet. */
+export function waitsForFinish(what: string): KvError {
+  return new KvError(
+    'KV_USAGE',
+    `${what} works only after the cluster's upgrade is finished: upgrade all nodes, then finish it`,
+    { reason: 'unfinished-upgrade', hints: ['kv cluster upgrade --finish'] },
+  );
 }
 
 /** Builds the refusal of a change whose format these nodes do not know yet. */

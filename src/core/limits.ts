@@ -165,6 +165,8 @@ export const LIMITS = {
    */
   stallMinMs: 5,
   stallUnmeasuredMs: 250,
+  /** How often a session that runs transactions shows that its server is busy, and not silent. */
+  busyFrameMs: 250,
   /**
    * After a stall this long, a client also uses other data centres and nodes that it must dial. It
    * probes the stalled node every `silentNodeProbeMs` until it responds.

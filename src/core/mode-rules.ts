@@ -47,6 +47,14 @@ export function levelRefusal({ name, mode, home }: ModeSpec, level: string): KvE
   return undefined;
 }
 
+export function snapshotModeRefusal({ name, mode }: ModeSpec): KvError | undefined {
+  if (mode === 'serial') return undefined;
+  return new KvError(
+    'KV_WRONG_MODE',
+    `a snapshot needs a namespace in serial mode, but ${name} is in ${mode} mode`,
+  );
+}
+
 /** Returns the error for a request that the namespace's mode does not support. */
 export function modeRefusal(namespace: ModeSpec, request: ClientRequest): KvError | undefined {
   const { name, mode } = namespace;
@@ -55,11 +63,7 @@ export function modeRefusal(namespace: ModeSpec, request: ClientRequest): KvErro
       'KV_WRONG_MODE',
       `conditions, additions, ids and transactions need a namespace in serial mode, but ${name} is in ${mode} mode`,
     );
-  if (request.kind === 'snapshot' && mode !== 'serial')
-    return new KvError(
-      'KV_WRONG_MODE',
-      `a snapshot needs a namespace in serial mode, but ${name} is in ${mode} mode`,
-    );
+  if (request.kind === 'snapshot') return snapshotModeRefusal(namespace);
   if (request.kind === 'put' || request.kind === 'delete') {
     if (request.context !== undefined && mode !== 'siblings')
       return new KvError(

@@ -1,6 +1,7 @@
 import { equalBytes } from '../stdx/bytes.js';
 import type { DirectPart, DirectReply, Fallback, IndirectReason } from './direct.js';
 import { KvError } from './errors.js';
+import { LIMITS } from './limits.js';
 import { partitionOf } from './ring/token.js';
 import type { RoutedCaller } from './security/routed-caller.js';
 import { snapshotBytes, type PartitionSnapshot } from './snapshot.js';
@@ -31,14 +32,24 @@ export interface SnapshotRequest extends DirectFields {
   readonly key: Uint8Array;
   readonly keys: readonly Uint8Array[];
   readonly keysOnly: boolean;
-  /**
-   * Waits for the keys, and keeps other writers waiting for `holdMs`, if that is not 0, or until a
-   * `transact` with this age. Requests with one age and the same keys are copies of one call.
-   */
-  readonly turn?: { readonly age: Version; readonly holdMs: number } | undefined;
+  /** Reads in this open snapshot. It cannot be combined with a turn. */
+  readonly token?: string | undefined;
+  /** A key that cannot be read gets an error of its own, unless all keys fail. */
+  readonly allowsFailures?: boolean | undefined;
+  readonly turn?: Turn | undefined;
   readonly level: string;
   readonly trace: boolean;
   readonly caller?: RoutedCaller | undefined;
+}
+
+/** Makes a snapshot wait for its keys, and keep other writers waiting until a `transact` names it. */
+export interface Turn {
+  /** Its name. Requests with one name and the same keys are copies of one call. */
+  readonly age: Version;
+  /** The longest that it keeps others waiting. With 0, it reserves nothing. */
+  readonly holdMs: number;
+  /** Only the first so many keys are reserved for this turn alone. Other turns may share the rest. The default is all. */
+  readonly reserved?: number | undefined;
 }
 
 /** A conditional write, addition or transaction. `key` is its first key, which routes it. */
@@ -55,6 +66,10 @@ export interface TransactRequest extends ClientWrite, Transaction {
   readonly anchorKey?: Uint8Array | undefined;
   /** The age of the snapshot's turn, which this request ends. */
   readonly turn?: Version | undefined;
+  /** The caller runs again whichever condition fails, so the node may report any that has failed. */
+  readonly isOptimistic?: boolean | undefined;
+  /** An earlier attempt has met a line of waiters. This is not sent; see `attemptMsOf`. */
+  readonly waitsInLine?: boolean | undefined;
 }
 
 /** A get or exists. */
@@ -216,6 +231,11 @@ export interface Sibling {
 /** A request that may change data. */
 export type WriteRequest = Exclude<ClientRequest, { readonly kind: 'get' | 'exists' | 'snapshot' }>;
 
+/** Whether a request has fields that need the feature `snapshots`. */
+export function needsSnapshots({ token, allowsFailures }: SnapshotRequest): boolean {
+  return token !== undefined || allowsFailures === true;
+}
+
 /** Whether the request may change data. */
 export function isWrite(request: ClientRequest): request is WriteRequest {
   return request.kind !== 'get' && request.kind !== 'exists' && request.kind !== 'snapshot';
@@ -252,9 +272,20 @@ export function transactionMs(request: ClientRequest): number {
     : 0;
 }
 
+/**
+ * Returns the most time that one node gets for a request, so that another can still serve it. A call
+ * that waits in a line gets all its time, because it would otherwise lose its place.
+ */
+export function attemptMsOf(request: ClientRequest): number {
+  const isTurn = request.kind === 'snapshot' && request.turn !== undefined;
+  if (isTurn || (request.kind === 'transact' && request.waitsInLine === true)) return Infinity;
+  return LIMITS.requestMs + transactionMs(request);
+}
+
 /** Counts the bytes of a request's keys, values and context. */
 export function payloadBytes(request: ClientRequest): number {
-  if (request.kind === 'snapshot') return request.keys.reduce((sum, key) => sum + key.length, 0);
+  if (request.kind === 'snapshot')
+    return request.keys.reduce((sum, key) => sum + key.length, request.token?.length ?? 0);
   if (!isWrite(request)) return request.key.length + (request.etag?.length ?? 0);
   if (request.kind === 'transact')
     return transactionBytes(request) + (request.anchorKey?.length ?? 0);

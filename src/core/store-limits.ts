@@ -76,6 +76,20 @@ export const STORE_LIMITS = {
   tombstoneCountMs: 1_500,
   /** Delay before a purge retries when the store has no room for its changes. */
   purgeAgainMs: 1_000,
+  /** The runs of tombstones and expired values that scans remember. */
+  deadRuns: {
+    /** The most runs of each kind, and the fewest records in one. */
+    capacity: 8_192,
+    minRecords: 8,
+    /** A walk looks for a known run after this many dead records in a row. */
+    seekAfter: 4,
+    /** The records that a walk reads with one iterator. */
+    iteratorRecords: 2_048,
+    /** A value joins a run only this long after its expiry. */
+    marginMs: 1_000,
+  },
+  /** The fewest deleted keys that the store remembers for serial pages, and half of the most. */
+  recentDeaths: 8_192,
   /**
    * Cache size for hash tree pages across all namespaces. A batch's dirty pages may exceed it until
    * later batches write them.

@@ -1,7 +1,17 @@
+import { assert } from '../stdx/assert.js';
+import { byteText } from '../stdx/byte-text.js';
 import { equalBytes, utf8Decode, utf8Encode } from '../stdx/bytes.js';
 import { formatSize } from '../stdx/size.js';
+import { prefixRefusal } from './append.js';
 import { badUsage, KvError } from './errors.js';
+import { waitsForFinish } from './features.js';
 import { quoteBytes } from './quote-bytes.js';
+import {
+  malformedRange,
+  rangeRefusal,
+  type LiveKey,
+  type RangeCondition,
+} from './range-condition.js';
 import { partitionOf } from './ring/token.js';
 import { keyRefusal, valueRefusal } from './size-refusals.js';
 import { originOf } from './version/origin.js';
@@ -12,8 +22,10 @@ import { compareVersions, formatVersion, type Version } from './version/version.
 export const COMPARISONS = ['==', '!=', '<', '<=', '>', '>='] as const;
 export type Comparison = (typeof COMPARISONS)[number];
 
+export type Condition = KeyCondition | RangeCondition;
+
 /** A test of one key. If the key is missing, deleted or expired, only `absent` can hold. */
-export type Condition = { readonly key: Uint8Array } &
+export type KeyCondition = { readonly key: Uint8Array } &
   /**
    * `absent` with `tombstone` also requires that nothing has written the key since a snapshot
    * reported that tombstone, or none.
@@ -30,10 +42,11 @@ export type Condition = { readonly key: Uint8Array } &
 /**
  * A change of one key. `add` counts a missing key as 0. Without `ttlMs`, it keeps the expiry of an
  * existing counter and gives a new one the namespace's default. With `originMs`, the record stores
- * that origin; see `version/origin.ts`.
+ * that origin; see `version/origin.ts`. The `key` of an `append` is a prefix; see `append.ts`.
  */
 export type TransactionWrite = { readonly key: Uint8Array; readonly originMs?: number } & (
   | ({ readonly kind: 'put'; readonly value: Uint8Array } & Lifetime)
+  | ({ readonly kind: 'append'; readonly value: Uint8Array } & Lifetime)
   | { readonly kind: 'delete' }
   | {
       readonly kind: 'add';
@@ -48,8 +61,8 @@ export type TransactionWrite = { readonly key: Uint8Array; readonly originMs?: n
  * Writes that all apply if every condition holds beforehand. Each key is written
  * at most once. Without writes, it only checks that the conditions hold at the same instant.
  */
-export interface Transaction {
-  readonly conditions: readonly Condition[];
+export interface Transaction<C = Condition> {
+  readonly conditions: readonly C[];
   readonly writes: readonly TransactionWrite[];
 }
 
@@ -63,6 +76,8 @@ export interface LiveValue {
 export const TRANSACTION_KEYS_MAX = 10_000;
 /** What a decoder reads of one transaction or snapshot. It is more, so that a refusal names the limit. */
 export const TRANSACTION_FIELDS_MAX = 32_768;
+/** The limit for one hash tag, whose replicas read all its ranges in one step. */
+export const TRANSACTION_RANGES_MAX = 64;
 const BYTES_MAX = 4 * 1024 * 1024;
 const ID_BYTES_MAX = 128;
 /** An error must fit a gRPC trailer, so it carries only small values. */
@@ -96,7 +111,19 @@ export function transactionBytes({ conditions, writes }: Transaction): number {
   let bytes = 0;
   for (const part of [...conditions, ...writes])
     bytes += part.key.length + ('value' in part ? part.value.length : 0);
+  for (const range of conditions) {
+    if (range.kind !== 'range') continue;
+    bytes += range.from.length + range.to.length;
+    for (const { key } of range.keys) bytes += key.length;
+  }
   return bytes;
+}
+
+/** Counts conditions for the limit. A range counts once for each key that it lists, and at least once. */
+export function conditionCount(conditions: Iterable<Condition>): number {
+  let count = 0;
+  for (const one of conditions) count += one.kind === 'range' ? Math.max(1, one.keys.length) : 1;
+  return count;
 }
 
 /** Returns the error for a transaction that is invalid whatever its keys hold. */
@@ -116,15 +143,16 @@ export function transactionRefusal(
   if (parts.length === 0) return badUsage('the transaction is empty: add a condition or a write');
   if (anchorKey !== undefined && id === undefined)
     return badUsage('an id key needs an id: add one');
-  if (Math.max(conditions.length, writes.length) > TRANSACTION_KEYS_MAX)
+  const count = conditionCount(conditions);
+  if (Math.max(count, writes.length) > TRANSACTION_KEYS_MAX)
     return badUsage(
-      `a transaction can have at most ${TRANSACTION_KEYS_MAX} conditions and ${TRANSACTION_KEYS_MAX} writes; this one has ${conditions.length} and ${writes.length}`,
+      `a transaction can have at most ${TRANSACTION_KEYS_MAX} conditions and ${TRANSACTION_KEYS_MAX} writes; this one has ${count} and ${writes.length}${count > conditions.length ? ', counting each key of a range' : ''}`,
     );
-  const badId = idRefusal(id);
-  if (badId !== undefined) return badId;
+  const malformed = idRefusal(id) ?? rangesRefusal(conditions);
+  if (malformed !== undefined) return malformed;
   for (const part of parts) {
     const refusal =
-      keyRefusal(part.key) ??
+      ('kind' in part && part.kind === 'append' ? prefixRefusal(part.key) : keyRefusal(part.key)) ??
       ('value' in part ? valueRefusal(part.value, valueBytesMax) : undefined);
     if (refusal !== undefined) return refusal;
   }
@@ -145,10 +173,35 @@ export function partitionRefusal(a: Uint8Array, b: Uint8Array): KvError | undefi
   );
 }
 
+function rangesRefusal(conditions: readonly Condition[]): KvError | undefined {
+  let counts: Map<string, number> | undefined;
+  for (const one of conditions) {
+    if (one.kind !== 'range') continue;
+    const refusal = malformedRange(one);
+    if (refusal !== undefined) return refusal;
+    const tag = partitionOf(one.key);
+    const count = (counts?.get(byteText(tag)) ?? 0) + 1;
+    (counts ??= new Map()).set(byteText(tag), count);
+    if (count > TRANSACTION_RANGES_MAX)
+      return badUsage(
+        `a transaction can have at most ${TRANSACTION_RANGES_MAX} ranges in the hash tag ${quoteBytes(tag)}: use fewer and wider ones`,
+      );
+  }
+  return undefined;
+}
+
+/** Returns the refusal of a range or an append, for a cluster that may have nodes which know neither. */
+export function unfinishedRefusal({ conditions, writes }: Transaction): KvError | undefined {
+  if (conditions.some(({ kind }) => kind === 'range'))
+    return waitsForFinish('a range in a transaction');
+  return writes.some(({ kind }) => kind === 'append') ? waitsForFinish('an append') : undefined;
+}
+
 function duplicateRefusal(writes: readonly TransactionWrite[]): KvError | undefined {
   if (writes.length < 2) return undefined;
   const seen = new Set<string>();
-  for (const { key } of writes) {
+  for (const { kind, key } of writes) {
+    if (kind === 'append') continue;
     const name = key.toHex();
     if (seen.has(name))
       return badUsage(`the transaction writes ${quoteBytes(key)} twice: combine the two writes`);
@@ -166,17 +219,30 @@ function idRefusal(id: string | undefined): KvError | undefined {
   return badUsage(`an id must have 1 to ${ID_BYTES_MAX} bytes; this one has ${length}`);
 }
 
+/** What conditions test besides values. */
+interface KeyLookups {
+  /** Returns the version that a snapshot reports for a key without a value. */
+  readonly tombstoneOf?: (key: Uint8Array) => Version | undefined;
+  /** Returns the live keys of a range, in ascending order. */
+  readonly liveIn?: (range: RangeCondition) => readonly LiveKey[];
+}
+
 /**
  * Returns KV_CONDITION_FAILED for the first condition that does not hold, or KV_NOT_A_COUNTER if it
  * compares a number with some other value.
- * @param tombstoneOf the version that a snapshot reports for a key without a value
  */
 export function conditionsRefusal(
   conditions: readonly Condition[],
   valueOf: (key: Uint8Array) => LiveValue | undefined,
-  tombstoneOf: (key: Uint8Array) => Version | undefined = () => undefined,
+  { tombstoneOf = () => undefined, liveIn }: KeyLookups = {},
 ): KvError | undefined {
   for (const [index, condition] of conditions.entries()) {
+    if (condition.kind === 'range') {
+      assert(liveIn !== undefined, 'a caller with range conditions can read ranges');
+      const refusal = rangeRefusal(condition, liveIn(condition), index);
+      if (refusal !== undefined) return refusal;
+      continue;
+    }
     const { key } = condition;
     const live = valueOf(key);
     const mismatch =
@@ -193,7 +259,7 @@ export function conditionsRefusal(
 }
 
 function absentMismatchOf(
-  condition: Condition,
+  condition: KeyCondition,
   tombstoneOf: (key: Uint8Array) => Version | undefined,
 ): string | undefined {
   if (condition.kind !== 'absent') return 'does not exist';
@@ -208,7 +274,7 @@ function absentMismatchOf(
     : 'was written since it was read';
 }
 
-function mismatchOf(condition: Condition, live: LiveValue): string | KvError | undefined {
+function mismatchOf(condition: KeyCondition, live: LiveValue): string | KvError | undefined {
   switch (condition.kind) {
     case 'absent':
       return 'already exists';

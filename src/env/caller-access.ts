@@ -2,7 +2,7 @@ import type { KvError } from '../core/errors.js';
 import type { NamespaceMode } from '../core/metadata/cluster-metadata.js';
 import type { ClientRequest, ClientResult } from '../core/operations.js';
 import type { ScanRequest, ScanResult } from '../core/scan/scan-messages.js';
-import type { PartitionSnapshot } from '../core/snapshot.js';
+import type { LeaseRequest, PartitionSnapshot, SnapshotLease } from '../core/snapshot.js';
 
 /** A user name and a password, as a client sent them. */
 export interface Credentials {
@@ -47,8 +47,12 @@ export interface CallerAccess {
   ): RunningOperation | undefined;
   /** Only a node has a replica to guess from. */
   readonly guess?: Guess;
+  /** Whether this node reaches no other machine. A router has no peers to miss. */
+  readonly isAlone?: () => boolean;
   /** Returns one page of a scan. @throws KvError */
   scan(request: ScanRequest, remainingMs: number): Promise<ScanResult>;
+  /** Opens, renews or closes a snapshot. @throws KvError */
+  lease(request: LeaseRequest, remainingMs: number): Promise<SnapshotLease>;
   /** Returns the error that an operation would get for a missing role, and audits the refusal. */
   refusal(action: 'read' | 'write', namespace: string): KvError | undefined;
   /** Unlike `refusal`, this audits nothing. Without a namespace, the role must cover all of them. */

@@ -100,11 +100,11 @@ export class LocalOperation implements RunningOperation {
 /**
  * Returns the request that cancels a transaction across partitions, which may take seconds. It has the
  * same request id, and conditions that contradict each other. So it stores a refusal under that id,
- * unless the transaction is decided first. It is older, so it does not wait for the transaction's locks.
+ * unless the transaction is decided first. Its turn makes it the oldest, so it does not wait for the transaction's locks.
  */
 function cancellationOf(request: ClientRequest): ClientRequest | undefined {
   if (request.kind !== 'transact' || request.version === undefined) return undefined;
-  const { key, conditions, writes, version, turn: age = version } = request;
+  const { key, conditions, writes, version } = request;
   const home = partitionOf(key);
   const other = [...writes, ...conditions].find((one) => !equalBytes(partitionOf(one.key), home));
   if (other === undefined) return undefined;
@@ -117,7 +117,8 @@ function cancellationOf(request: ClientRequest): ClientRequest | undefined {
     // Only a retry with a write stores its refusal, and only a transaction across partitions aborts another.
     writes: [{ kind: 'delete', key: other.key }],
     isRetry: true,
-    turn: { ...age, ms: age.ms - 1 },
+    isOptimistic: false,
+    turn: { ...version, ms: 0 },
   };
 }
 

@@ -38,10 +38,10 @@ export type SweptKind = 'values' | 'receipts';
 /** Identifies a cleanup: that of all unowned ranges, or that of a dropped namespace, by its id. */
 export type RemovalGroup = 'unowned' | number;
 
-/** Says that a record is removed with its whole range. */
+/** Says that a record is removed by a scan. */
 export interface RecordRemoval {
-  /** The cleanup whose garbage the record becomes. */
-  readonly group: RemovalGroup;
+  /** The cleanup whose garbage the record becomes, if its whole range is removed. */
+  readonly group?: RemovalGroup;
   /** Saves the lookups, unless the record has changed since. */
   readonly seen?: SeenEntry | undefined;
 }
@@ -69,11 +69,14 @@ export interface PageRange extends KeyRange {
   readonly maxBytes: number;
   /** Leaves compressed values as they are, except tombstones and unknown formats. */
   readonly asStored?: boolean | undefined;
+  /** Adds `seen` to the entries with small values, for a caller that may remove them. */
+  readonly forRemoval?: boolean | undefined;
 }
 
 export interface PageEntry extends StorageEntry {
   /** How much longer the value is without compression; 0 if it is not compressed. */
   readonly savedBytes: number;
+  readonly seen?: SeenEntry | undefined;
 }
 
 export interface StoragePage {

@@ -508,6 +508,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"share","number":8,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"share"},
             {"name":"replicas","number":9,"label":"LABEL_REPEATED","type":"TYPE_STRING","jsonName":"replicas"},
             {"name":"peak_at_ms","number":10,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":1,"jsonName":"peakAtMs","proto3Optional":true},
+            {"name":"waiters","number":11,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"waiters"},
           ],
           oneofDecl: [
             {"name":"_key"},
@@ -566,6 +567,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"uncounted","number":9,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.UncountedNode","jsonName":"uncounted"},
             {"name":"failures","number":10,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.FailedAttempts","oneofIndex":2,"jsonName":"failures","proto3Optional":true},
             {"name":"rejections","number":11,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.FailedAttempts","oneofIndex":3,"jsonName":"rejections","proto3Optional":true},
+            {"name":"contended_keys","number":12,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.HotKey","jsonName":"contendedKeys"},
           ],
           oneofDecl: [
             {"name":"_read_p99_ms"},
@@ -792,12 +794,14 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"retry","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":1,"jsonName":"retry","proto3Optional":true},
             {"name":"id_key","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","oneofIndex":2,"jsonName":"idKey","proto3Optional":true},
             {"name":"turn","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","oneofIndex":3,"jsonName":"turn","proto3Optional":true},
+            {"name":"optimistic","number":7,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":4,"jsonName":"optimistic","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_id"},
             {"name":"_retry"},
             {"name":"_id_key"},
             {"name":"_turn"},
+            {"name":"_optimistic"},
           ],
         },
         {
@@ -809,9 +813,27 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"value","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","jsonName":"value"},
             {"name":"operand","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"operand"},
             {"name":"origin_until_ms","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":0,"jsonName":"originUntilMs","proto3Optional":true},
+            {"name":"range","number":7,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.KeyRange","oneofIndex":1,"jsonName":"range","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_origin_until_ms"},
+            {"name":"_range"},
+          ],
+        },
+        {
+          name: "KeyRange",
+          field: [
+            {"name":"from","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","jsonName":"from"},
+            {"name":"to","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","jsonName":"to"},
+            {"name":"keys","number":3,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.ListedKey","jsonName":"keys"},
+            {"name":"prefix","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","jsonName":"prefix"},
+          ],
+        },
+        {
+          name: "ListedKey",
+          field: [
+            {"name":"key","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","jsonName":"key"},
+            {"name":"version","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","jsonName":"version"},
           ],
         },
         {
@@ -836,16 +858,121 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
           ],
         },
         {
+          name: "ReadKeysRequest",
+          field: [
+            {"name":"namespace","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"namespace"},
+            {"name":"token","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","jsonName":"token"},
+            {"name":"keys","number":3,"label":"LABEL_REPEATED","type":"TYPE_BYTES","jsonName":"keys"},
+          ],
+        },
+        {
+          name: "ReadKeysResponse",
+          field: [
+            {"name":"token","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","jsonName":"token"},
+            {"name":"entries","number":2,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.ReadKey","jsonName":"entries"},
+          ],
+        },
+        {
+          name: "ReadKey",
+          field: [
+            {"name":"key","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","jsonName":"key"},
+            {"name":"state","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.KeyState","jsonName":"state"},
+          ],
+        },
+        {
+          name: "ReadRangeRequest",
+          field: [
+            {"name":"namespace","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"namespace"},
+            {"name":"token","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","jsonName":"token"},
+            {"name":"prefix","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","jsonName":"prefix"},
+            {"name":"from","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","jsonName":"from"},
+            {"name":"to","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","jsonName":"to"},
+            {"name":"reverse","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","jsonName":"reverse"},
+            {"name":"cursor","number":7,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"cursor"},
+            {"name":"limit","number":8,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"limit"},
+          ],
+        },
+        {
+          name: "ReadRangeResponse",
+          field: [
+            {"name":"token","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","jsonName":"token"},
+            {"name":"entries","number":2,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.ScanEntry","jsonName":"entries"},
+            {"name":"cursor","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"cursor"},
+          ],
+        },
+        {
+          name: "CommitRequest",
+          field: [
+            {"name":"namespace","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"namespace"},
+            {"name":"token","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","jsonName":"token"},
+            {"name":"writes","number":3,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.Write","jsonName":"writes"},
+            {"name":"id","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":0,"jsonName":"id","proto3Optional":true},
+          ],
+          oneofDecl: [
+            {"name":"_id"},
+          ],
+        },
+        {
+          name: "CommitResponse",
+          field: [
+            {"name":"run_again","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","jsonName":"runAgain"},
+            {"name":"token","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","jsonName":"token"},
+            {"name":"result","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.WriteResponse","oneofIndex":0,"jsonName":"result","proto3Optional":true},
+          ],
+          oneofDecl: [
+            {"name":"_result"},
+          ],
+        },
+        {
           name: "SnapshotQuery",
           field: [
             {"name":"keys","number":1,"label":"LABEL_REPEATED","type":"TYPE_BYTES","jsonName":"keys"},
             {"name":"keys_only","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","jsonName":"keysOnly"},
             {"name":"turn","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","oneofIndex":0,"jsonName":"turn","proto3Optional":true},
             {"name":"hold_ms","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","oneofIndex":1,"jsonName":"holdMs","proto3Optional":true},
+            {"name":"reserved_keys","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","oneofIndex":2,"jsonName":"reservedKeys","proto3Optional":true},
+            {"name":"token","number":8,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":3,"jsonName":"token","proto3Optional":true},
+            {"name":"allows_failures","number":9,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":4,"jsonName":"allowsFailures","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_turn"},
             {"name":"_hold_ms"},
+            {"name":"_reserved_keys"},
+            {"name":"_token"},
+            {"name":"_allows_failures"},
+          ],
+        },
+        {
+          name: "GetManyRequest",
+          field: [
+            {"name":"namespace","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"namespace"},
+            {"name":"keys","number":2,"label":"LABEL_REPEATED","type":"TYPE_BYTES","jsonName":"keys"},
+            {"name":"keys_only","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","jsonName":"keysOnly"},
+            {"name":"snapshot","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":0,"jsonName":"snapshot","proto3Optional":true},
+          ],
+          oneofDecl: [
+            {"name":"_snapshot"},
+          ],
+        },
+        {
+          name: "SnapshotLeaseRequest",
+          field: [
+            {"name":"namespace","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"namespace"},
+            {"name":"token","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"token"},
+            {"name":"lease_ms","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","oneofIndex":0,"jsonName":"leaseMs","proto3Optional":true},
+          ],
+          oneofDecl: [
+            {"name":"_lease_ms"},
+          ],
+        },
+        {
+          name: "SnapshotLease",
+          field: [
+            {"name":"token","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"token"},
+            {"name":"id","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"id"},
+            {"name":"cut_ms","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"cutMs"},
+            {"name":"time_ms","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"timeMs"},
+            {"name":"cluster_id","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"clusterId"},
           ],
         },
         {
@@ -868,10 +995,12 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"value","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","oneofIndex":0,"jsonName":"value","proto3Optional":true},
             {"name":"version","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","jsonName":"version"},
             {"name":"expires_at_ms","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":1,"jsonName":"expiresAtMs","proto3Optional":true},
+            {"name":"error","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Error","oneofIndex":2,"jsonName":"error","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_value"},
             {"name":"_expires_at_ms"},
+            {"name":"_error"},
           ],
         },
         {
@@ -946,6 +1075,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"sums","number":1,"label":"LABEL_REPEATED","type":"TYPE_STRING","jsonName":"sums"},
             {"name":"repeated","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","jsonName":"repeated"},
             {"name":"id_expires_at_ms","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":0,"jsonName":"idExpiresAtMs","proto3Optional":true},
+            {"name":"appended_keys","number":4,"label":"LABEL_REPEATED","type":"TYPE_BYTES","jsonName":"appendedKeys"},
           ],
           oneofDecl: [
             {"name":"_id_expires_at_ms"},
@@ -1129,6 +1259,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"brief","number":14,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":6,"jsonName":"brief","proto3Optional":true},
             {"name":"highest_boot","number":15,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":7,"jsonName":"highestBoot","proto3Optional":true},
             {"name":"loading","number":16,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.LoadProgress","oneofIndex":8,"jsonName":"loading","proto3Optional":true},
+            {"name":"is_final","number":17,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":9,"jsonName":"isFinal","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_condition"},
@@ -1140,6 +1271,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"_brief"},
             {"name":"_highest_boot"},
             {"name":"_loading"},
+            {"name":"_is_final"},
           ],
         },
         {
@@ -1273,12 +1405,14 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"max_pages","number":13,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"maxPages"},
             {"name":"from_token","number":15,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","oneofIndex":2,"jsonName":"fromToken","proto3Optional":true},
             {"name":"reverse","number":16,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":3,"jsonName":"reverse","proto3Optional":true},
+            {"name":"snapshot","number":17,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":4,"jsonName":"snapshot","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_newer_than_ms"},
             {"name":"_older_than_ms"},
             {"name":"_from_token"},
             {"name":"_reverse"},
+            {"name":"_snapshot"},
           ],
         },
         {
@@ -1291,10 +1425,12 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"cluster_id","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"clusterId"},
             {"name":"is_snapshot","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":0,"jsonName":"isSnapshot","proto3Optional":true},
             {"name":"reverse","number":7,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":1,"jsonName":"reverse","proto3Optional":true},
+            {"name":"cut_ms","number":8,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":2,"jsonName":"cutMs","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_is_snapshot"},
             {"name":"_reverse"},
+            {"name":"_cut_ms"},
           ],
         },
         {
@@ -1355,6 +1491,13 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"Put","inputType":".kv.v1.PutRequest","outputType":".kv.v1.WriteResponse"},
             {"name":"Delete","inputType":".kv.v1.DeleteRequest","outputType":".kv.v1.WriteResponse"},
             {"name":"Transact","inputType":".kv.v1.TransactRequest","outputType":".kv.v1.WriteResponse"},
+            {"name":"ReadKeys","inputType":".kv.v1.ReadKeysRequest","outputType":".kv.v1.ReadKeysResponse"},
+            {"name":"ReadRange","inputType":".kv.v1.ReadRangeRequest","outputType":".kv.v1.ReadRangeResponse"},
+            {"name":"Commit","inputType":".kv.v1.CommitRequest","outputType":".kv.v1.CommitResponse"},
+            {"name":"GetMany","inputType":".kv.v1.GetManyRequest","outputType":".kv.v1.Snapshot"},
+            {"name":"OpenSnapshot","inputType":".kv.v1.SnapshotLeaseRequest","outputType":".kv.v1.SnapshotLease"},
+            {"name":"RenewSnapshot","inputType":".kv.v1.SnapshotLeaseRequest","outputType":".kv.v1.SnapshotLease"},
+            {"name":"CloseSnapshot","inputType":".kv.v1.SnapshotLeaseRequest","outputType":".kv.v1.SnapshotLease"},
             {"name":"Scan","inputType":".kv.v1.ScanRequest","outputType":".kv.v1.ScanResponse","serverStreaming":true},
             {"name":"Changes","inputType":".kv.v1.ChangesRequest","outputType":".kv.v1.ChangesResponse","serverStreaming":true},
             {"name":"Session","inputType":".kv.v1.ClientFrame","outputType":".kv.v1.ServerFrame","clientStreaming":true,"serverStreaming":true},
@@ -2071,6 +2214,8 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"cleanups","number":181,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Cleanups","oneofIndex":34,"jsonName":"cleanups","proto3Optional":true},
             {"name":"history_gap","number":190,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.HistoryGap","oneofIndex":35,"jsonName":"historyGap","proto3Optional":true},
             {"name":"locked_keys","number":200,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","oneofIndex":36,"jsonName":"lockedKeys","proto3Optional":true},
+            {"name":"partial_copies","number":210,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.PartialCopies","oneofIndex":37,"jsonName":"partialCopies","proto3Optional":true},
+            {"name":"snapshots","number":211,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.OpenSnapshots","oneofIndex":38,"jsonName":"snapshots","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_clock_offset_ms"},
@@ -2110,6 +2255,41 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"_cleanups"},
             {"name":"_history_gap"},
             {"name":"_locked_keys"},
+            {"name":"_partial_copies"},
+            {"name":"_snapshots"},
+          ],
+        },
+        {
+          name: "PartialCopies",
+          field: [
+            {"name":"rows","number":1,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.PartialCopies.Row","jsonName":"rows"},
+          ],
+          nestedType: [
+            {
+              name: "Row",
+              field: [
+                {"name":"namespace","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"namespace"},
+                {"name":"marked_at_ms","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"markedAtMs"},
+              ],
+            },
+          ],
+        },
+        {
+          name: "OpenSnapshots",
+          field: [
+            {"name":"rows","number":1,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.OpenSnapshots.Row","jsonName":"rows"},
+          ],
+          nestedType: [
+            {
+              name: "Row",
+              field: [
+                {"name":"id","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"id"},
+                {"name":"namespace","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"namespace"},
+                {"name":"time_ms","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"timeMs"},
+                {"name":"age_ms","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"ageMs"},
+                {"name":"kept_bytes","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"keptBytes"},
+              ],
+            },
           ],
         },
         {
@@ -3328,6 +3508,18 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
           ],
         },
         {
+          name: "EndSnapshotRequest",
+          field: [
+            {"name":"id","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"id"},
+          ],
+        },
+        {
+          name: "EndSnapshotResponse",
+          field: [
+            {"name":"is_found","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","jsonName":"isFound"},
+          ],
+        },
+        {
           name: "DrainRequest",
           field: [
             {"name":"drained","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","jsonName":"drained"},
@@ -3525,6 +3717,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"Topology","inputType":".kv.v1.TopologyRequest","outputType":".kv.v1.TopologyResponse"},
             {"name":"ChangeTopology","inputType":".kv.v1.ChangeTopologyRequest","outputType":".kv.v1.TopologyResponse"},
             {"name":"Drain","inputType":".kv.v1.DrainRequest","outputType":".kv.v1.DrainResponse"},
+            {"name":"EndSnapshot","inputType":".kv.v1.EndSnapshotRequest","outputType":".kv.v1.EndSnapshotResponse"},
             {"name":"Backup","inputType":".kv.v1.BackupRequest","outputType":".kv.v1.BackupResponse"},
             {"name":"Audit","inputType":".kv.v1.AuditRequest","outputType":".kv.v1.AuditResponse"},
             {"name":"ChangeAudit","inputType":".kv.v1.ChangeAuditRequest","outputType":".kv.v1.ChangeAuditResponse"},

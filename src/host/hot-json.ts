@@ -1,11 +1,33 @@
 import { HOT_LIMITS } from '../core/hot/hot-limits.js';
 import { isHot } from '../wording/hot-text.js';
-import type { HotQuery, HotView } from '../core/hot/hot-views.js';
+import {
+  isContended,
+  type HotKeyView,
+  type HotQuery,
+  type HotView,
+} from '../core/hot/hot-views.js';
+import type { LatencyView } from '../core/latency/latency-views.js';
 import { encodeKey, type KeyEncoding } from './key-encoding.js';
 
 /** Builds the JSON of the busiest keys, for `kv hot` and for the dashboard's snapshots. */
 export function hotJson(view: HotView, { sinceMs }: HotQuery, encoding: KeyEncoding): object {
-  const keys = view.keys.map((row) => {
+  return {
+    periodMs: HOT_LIMITS.periodMs,
+    sinceMs,
+    nodes: view.nodes,
+    keys: rowsJson(view.keys, encoding),
+  };
+}
+
+/** Encodes the keys in a view of the latency. */
+export function latencyJson(
+  view: LatencyView,
+): Omit<LatencyView, 'contendedKeys'> & { readonly contendedKeys: object[] } {
+  return { ...view, contendedKeys: rowsJson(view.contendedKeys ?? [], 'utf8') };
+}
+
+function rowsJson(rows: readonly HotKeyView[], encoding: KeyEncoding): object[] {
+  return rows.map((row) => {
     const { key, peakAtMs, ...rest } = row;
     const named = key && encodeKey(key, encoding);
     return {
@@ -13,9 +35,9 @@ export function hotJson(view: HotView, { sinceMs }: HotQuery, encoding: KeyEncod
       encoding: named?.encoding,
       hidden: key === undefined,
       hot: isHot(row),
+      contended: isContended(row),
       ...rest,
       peakAt: peakAtMs === undefined ? undefined : new Date(peakAtMs).toISOString(),
     };
   });
-  return { periodMs: HOT_LIMITS.periodMs, sinceMs, nodes: view.nodes, keys };
 }

@@ -31,6 +31,8 @@ interface OpenFile {
   /** Set once `descriptor` has resolved. */
   opened: number | undefined;
   users: number;
+  /** The number of the move that last took it to the end of the list. */
+  move: number;
   /** Set on eviction. Called after the last user has finished and the file is closed. */
   closed: (() => void) | undefined;
 }
@@ -45,7 +47,7 @@ export class OpenFiles {
     write: new Map(),
   };
 
-  readonly #latest: Partial<Record<Use, OpenFile>> = {};
+  readonly #moves: Record<Use, number> = { read: 0, write: 0 };
   readonly #unregister = registerDescriptorCache(this);
 
   /** At most `read` files are kept open for reading. */
@@ -110,18 +112,26 @@ export class OpenFiles {
     await Promise.all(all);
   }
 
+  /** Leaves a file among the newer half in place, because moves in a `Map` make long-lived garbage. */
   #touch(file: OpenFile, use: Use): void {
-    if (file === this.#latest[use]) return;
+    if (this.#moves[use] - file.move < this.#limits[use] / 2) return;
     this.#kept[use].delete(file.name);
     this.#kept[use].set(file.name, file);
-    this.#latest[use] = file;
+    file.move = ++this.#moves[use];
   }
 
   #open(name: string, use: Use): OpenFile {
     const descriptor = withDescriptor(use === 'read' ? use : 'change', () =>
       openFile(join(this.#folder, name), FLAGS[use]),
     );
-    const file: OpenFile = { name, descriptor, opened: undefined, users: 0, closed: undefined };
+    const file: OpenFile = {
+      name,
+      descriptor,
+      opened: undefined,
+      users: 0,
+      move: -Infinity,
+      closed: undefined,
+    };
     // Current users get the error. The next user retries the open.
     descriptor.then(
       (opened) => {

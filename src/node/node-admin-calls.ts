@@ -51,6 +51,7 @@ export function nodeAdminCalls(on: OnNode, clock: Clock): NodeAdminCalls {
     changeTopology: (change, ms, by) =>
       on(ms, ({ admin }) => admin.topology.change(change, ms, by)),
     drain: (drained, ms) => on(ms, async ({ admin }) => admin.drain(drained)),
+    endSnapshot: ({ id }, ms) => on(ms, ({ snapshots }) => snapshots.cancel(id, ms)),
     hot: (query, ms) => on(ms, ({ admin }) => admin.hot.view(query)),
     latency: (query, ms) => on(ms, ({ latency }) => latency.view(query)),
     reportRouter: (report, ms) => on(ms, async ({ admin }) => admin.reportRouter(report)),

@@ -28,7 +28,7 @@ import { dialledWithinMs } from './metadata/abstention.js';
 import { FormatRaise } from './metadata/format-raise.js';
 import type { EventLog } from './readiness/event-log.js';
 import type { NodeReadiness } from './readiness/node-readiness.js';
-import { awaitedData, missingPeers } from './readiness/readiness-checks.js';
+import { awaitedData, isAlone, missingPeers } from './readiness/readiness-checks.js';
 import { awaitSpareTime } from './readiness/warm-up.js';
 import type { AdminForwarder } from './reports/admin-forwarder.js';
 import { revoked } from './security/peer-rules.js';
@@ -139,6 +139,11 @@ export class KvNode {
     return requireBackups(this.#services.backups);
   }
 
+  /** Opens, renews and ends the snapshots of whole namespaces. */
+  get snapshots(): NodeServices['data']['serial']['coordinator']['snapshots'] {
+    return this.#services.data.serial.coordinator.snapshots;
+  }
+
   /** Forwards admin calls to their target node. */
   get forwarder(): AdminForwarder {
     return this.#services.forwarder;
@@ -236,6 +241,11 @@ export class KvNode {
     const view = metadata.current();
     return view && missingPeers(view.metadata, this.name, membership);
   }
+
+  readonly isAlone = (): boolean => {
+    const view = this.metadata.current();
+    return view !== undefined && isAlone(view.metadata, this.#cluster.membership);
+  };
 
   /** Reads and changes the cluster metadata. */
   get metadata(): MetadataService {

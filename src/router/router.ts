@@ -1,5 +1,5 @@
 import type { NodeRequest } from '../client/cluster/node-calls.js';
-import { fetchChanges, fetchPage } from '../client/cluster/scan-failover.js';
+import { fetchChanges, fetchLease, fetchPage } from '../client/cluster/scan-failover.js';
 import { requestRefusal } from '../client/input/requests.js';
 import { Dispatcher } from '../client/operations/dispatcher.js';
 import type { ClientOptions } from '../client/options.js';
@@ -7,12 +7,13 @@ import { unknownLevel } from '../core/consistency-level.js';
 import { KvError } from '../core/errors.js';
 import type { ChangesRequest, ChangesResult } from '../core/feed/feed-messages.js';
 import { LIMITS } from '../core/limits.js';
-import { TRANSACTION_FIELDS_MAX } from '../core/transaction.js';
+import { conditionCount, TRANSACTION_FIELDS_MAX } from '../core/transaction.js';
 import { NAMESPACE_MODES, type NamespaceMode } from '../core/metadata/cluster-metadata.js';
 import { NAME_RULE } from '../core/metadata/names.js';
 import { payloadBytes, type ClientRequest, type ClientResult } from '../core/operations.js';
 import type { ScanRequest, ScanResult } from '../core/scan/scan-messages.js';
 import { settingOf } from '../core/settings.js';
+import type { LeaseRequest, SnapshotLease } from '../core/snapshot.js';
 import type { DescribeView } from '../core/views/describe-views.js';
 import type { RouterReport, RouterReported } from '../core/views/router-views.js';
 import { SLOW_LIMITS, slowest, type SlowRequest } from '../core/views/slow-views.js';
@@ -263,6 +264,12 @@ export class Router {
     return this.#runCounted(() => fetchPage(this.dispatcher.pageSource(), request, options));
   }
 
+  /** Opens, renews or closes a snapshot. @throws KvError */
+  lease(request: LeaseRequest, remainingMs: number): Promise<SnapshotLease> {
+    const options = { timeoutMs: remainingMs * NODE_SHARE };
+    return this.#runCounted(() => fetchLease(this.dispatcher.pageSource(), request, options));
+  }
+
   /**
    * Returns one page of a change feed. Such calls wait for changes, so they do not count as views.
    * The listener limits them. @throws KvError
@@ -390,7 +397,7 @@ export class Router {
     const idLength = request.kind === 'transact' ? (request.id?.length ?? 0) : 0;
     const wordBytes = 3 * (request.namespace.length + request.level.length + idLength);
     const parts =
-      request.kind === 'transact' ? request.conditions.length + request.writes.length : 0;
+      request.kind === 'transact' ? conditionCount(request.conditions) + request.writes.length : 0;
     const frameBytes = bytes + wordBytes + 64 * parts;
     if (parts > PARTS_MAX || frameBytes > LIMITS.valueBytesHard + BESIDE_VALUE_BYTES)
       return (

@@ -1,10 +1,11 @@
 import { setImmediate } from 'node:timers/promises';
 import type { MethodDefinition } from '@grpc/grpc-js';
 import type { AdminCalls, ServedAdminCalls } from '../core/admin-calls.js';
-import { hideKeys } from '../core/hot/hot-views.js';
+import type { HotKeyView } from '../core/hot/hot-views.js';
 import { withLists } from '../core/latency/latency-views.js';
 import { LIMITS } from '../core/limits.js';
 import { authorize } from '../core/security/authorize.js';
+import type { Caller } from '../core/security/caller.js';
 import type { AdmittedCaller } from '../core/security/requester.js';
 import { permits } from '../core/security/rights.js';
 import { rolesScopeOf, visibleTo } from '../core/views/slow-views.js';
@@ -286,6 +287,13 @@ const ROWS: Rows = {
     serve: ({ drained }, { admin, ms }) => admin.drain(drained, ms),
     result: (view) => view,
   },
+  endSnapshot: {
+    access: 'change-cluster',
+    repeatable: false,
+    request: (query, ms) => [query, ms],
+    serve: (query, { admin, ms }) => admin.endSnapshot(query, ms),
+    result: (view) => view,
+  },
   backup: {
     // A backup writes all values to a path that the caller chooses.
     access: ({ action }) => (action === 'status' ? VIEW : { action: 'administer' }),
@@ -298,24 +306,23 @@ const ROWS: Rows = {
     access: 'view-cluster',
     repeatable: true,
     request: (query, ms) => [query, ms],
-    serve: async (query, { admin, ms, by }) =>
-      hideKeys(
-        await admin.hot(query, ms),
-        (namespace) => authorize(by.caller, 'read', namespace) !== undefined,
-      ),
+    serve: async (query, { admin, ms, by }) => {
+      const view = await admin.hot(query, ms);
+      return { ...view, keys: hideKeys(view.keys, by.caller) };
+    },
     result: (view) => view,
   },
   latency: {
     access: 'view-cluster',
     repeatable: true,
     request: (query, ms) => [query, ms],
-    serve: async (query, { admin, ms }) => {
+    serve: async (query, { admin, ms, by }) => {
       const view = await admin.latency(query, ms);
       const nodes = view.nodes.map(({ node, figures }) => ({
         node,
         figures: figures && withLists(figures),
       }));
-      return { ...view, nodes };
+      return { ...view, nodes, contendedKeys: hideKeys(view.contendedKeys ?? [], by.caller) };
     },
     result: (view) => view,
   },
@@ -362,3 +369,10 @@ export const ADMIN_METHODS = Object.entries(ROWS).map(([name, row]) => ({
   definition: AdminService[name as keyof Rows],
   ...row,
 })) as readonly (AdminMethod | DerivedMethod)[];
+
+/** Removes the keys that a caller may not read, and keeps their rows. */
+function hideKeys(rows: readonly HotKeyView[], caller: Caller): HotKeyView[] {
+  return rows.map((row) =>
+    authorize(caller, 'read', row.namespace) === undefined ? row : { ...row, key: undefined },
+  );
+}

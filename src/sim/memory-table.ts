@@ -163,7 +163,7 @@ export class MemoryTable {
 /** The key list is rebuilt when deleted keys outnumber live ones by more than this. */
 const GONE_KEPT = 64;
 /** Up to this many new keys are cheaper to insert individually than to merge. */
-const INSERTED_SINGLY = 16;
+const INSERTED_SINGLY = 128;
 
 /** Merges two sorted lists. */
 function merged(some: readonly string[], others: readonly string[]): string[] {

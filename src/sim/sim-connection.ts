@@ -68,6 +68,10 @@ export function simConnection(parts: SimConnectionParts): ClientConnection {
     operate: (request, ms, done) => channel.operate(request, ms, done),
     scan: (request, ms) => channel.call(ms, (target) => serverOf(target).scan(request, ms)),
     changes: (request, ms) => channel.call(ms, (target) => serverOf(target).changes(request, ms)),
+    lease: (request, ms) =>
+      channel.call(ms, (target) =>
+        ('node' in target ? target.node.snapshots : target.router).lease(request, ms),
+      ),
     servesDirect: () => channel.servesDirect(),
     routerDc: () => channel.routerDc,
     close: () => channel.close(),

@@ -23,7 +23,7 @@ export function cacheHash(key: Uint8Array): number {
  * garbage collections.
  *
  * Entries are appended to chunks, and the oldest chunk is evicted whole. Any entry may be evicted at
- * any time. V8 runs a full collection for every 64 MiB of new buffers, so chunks are reused, and a
+ * any time. New buffers bring the next full collection closer, so chunks are reused, and a
  * large cache allocates all of them before it serves.
  */
 export class ByteCache {

@@ -1,4 +1,4 @@
-/** Reuses one large buffer. V8 runs a full collection for every 64 MiB of long-lived new ones. */
+/** Reuses one large buffer. Long-lived new ones bring the next full garbage collection closer. */
 export class SpareBuffer {
   #spare: ArrayBufferLike | undefined;
 
@@ -13,5 +13,9 @@ export class SpareBuffer {
   /** Takes back the buffer of a view, which nothing may use afterwards. */
   give({ buffer }: Uint8Array): void {
     this.#spare = buffer;
+  }
+
+  dropAbove(maxBytes: number): void {
+    if ((this.#spare?.byteLength ?? 0) > maxBytes) this.#spare = undefined;
   }
 }

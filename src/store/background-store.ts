@@ -3,6 +3,7 @@ import type { SentCopy } from '../core/repair/repair-messages.js';
 import { STORE_LIMITS } from '../core/store-limits.js';
 import { decodeDataKey, isStorableKey, type DataKey } from '../core/version/data-key.js';
 import { decodeRecord } from '../core/version/record-codec.js';
+import type { RecordHead } from '../core/version/record.js';
 import { plainRecord } from '../core/version/plain-record.js';
 import { type Clock } from '../env/clock.js';
 import { pause } from '../env/pause.js';
@@ -32,7 +33,7 @@ export interface BackgroundStore {
 }
 
 /** @throws KvError if the store has failed the operation, or had no room for it */
-export function checkServed(outcome: ApplyOutcome | ReadOutcome): void {
+export function checkServed(outcome: ApplyOutcome | ReadOutcome<RecordHead>): void {
   if (outcome.kind === 'failed') throw outcome.error;
   if (outcome.kind === 'overloaded')
     throw new KvError('KV_OVERLOADED', 'the store queue on this node is full');

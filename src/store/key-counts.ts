@@ -32,7 +32,7 @@ export class KeyCounts<Field extends string = 'bytes'> implements Derivation {
   readonly #storage: RecordStorage;
   readonly #tallies = new Map<number, Tally<Field>>();
   /** The namespaces whose stored counts are out of date. */
-  readonly #unsaved = new Set<number>();
+  #unsaved = new Set<number>();
   /** The first data key that is not counted yet; undefined once all are. */
   #next: Uint8Array | undefined = DATA_KEYS.gte;
   #isPositionSaved = false;
@@ -140,7 +140,8 @@ export class KeyCounts<Field extends string = 'bytes'> implements Derivation {
       operations.push({ type: 'put', key, value: seal(key, body) });
       hasSequence = true;
     }
-    this.#unsaved.clear();
+    // `clear` would allocate a table in the old generation for every batch.
+    this.#unsaved = new Set();
     if (hasSequence && this.#isPositionSaved) return operations;
     const body = new Uint8Array(U48 + (this.#next?.length ?? 0));
     writeU48be(body, 0, sequence);

@@ -63,7 +63,9 @@ export class RecordCache {
 
   head(dataKey: Uint8Array): RecordHead | undefined {
     const bytes = this.#heads.get(dataKey, cacheHash(dataKey));
-    return this.#countLookup(bytes && decodeRecordHead(bytes, readU32be(bytes, LENGTH_AT)));
+    // With its length, the head of a record of that size would pass for the whole record.
+    const head = bytes?.subarray(0, LENGTH_AT);
+    return this.#countLookup(bytes && head && decodeRecordHead(head, readU32be(bytes, LENGTH_AT)));
   }
 
   offerHead(dataKey: Uint8Array, head: RecordHead, batches: number): void {

@@ -21,6 +21,7 @@ import { CorruptRecords } from './corrupt-records.js';
 import type { SpaceUse } from './disk-reserve.js';
 import { FreshKeys, OpenRuns } from './fresh-keys.js';
 import { RecordIndexes } from './indexes/record-indexes.js';
+import { KeptRecords } from './kept/kept-records.js';
 import type { KeyCounts } from './key-counts.js';
 import type { DroppedFrames } from './loss/dropped-frames.js';
 import { advised, openShard } from './loss/open-shard.js';
@@ -52,6 +53,7 @@ import { STORE_OPTIONS } from './store-options.js';
 import { StoreReader } from './store-reader.js';
 import { closing, garbled, newerFormat } from './store-refusals.js';
 import { sizeOf, StoreWriter } from './store-writer.js';
+import { DeadRecords } from './tombstones/dead-records.js';
 import { UpkeepGate } from './upkeep-gate.js';
 import type { BatchRules } from './write-batch.js';
 
@@ -75,6 +77,8 @@ export class Store {
   readonly counts: KeyCounts;
   readonly tombstones: OpenedShard['tombstones'];
   readonly added = new AddedRecords();
+  readonly dead: DeadRecords = new DeadRecords(this, () => this.#writer);
+  readonly kept = new KeptRecords();
   readonly droppedFrames: DroppedFrames;
   readonly #parts: StoreParts;
   readonly #storage: RecordStorage;
@@ -117,12 +121,12 @@ export class Store {
       { name: 'kv_store_keys_with_siblings', help: 'Stored keys with more than one value.' },
       () => this.keysWithSiblings(),
     );
-    const { env, readiness } = parts;
+    const { env, readiness, cacheBytes = 0 } = parts;
     this.#faults = new StoreFaults({ env, readiness, storage, watermarks });
-    const { cacheBytes = 0 } = parts;
     const cache = cacheBytes === 0 ? undefined : new RecordCache(cacheBytes, parts.env.metrics);
     const rules: BatchRules = {
       cache,
+      kept: this.kept,
       watermarkMsOf: (dataKey) => watermarks.ofKey(dataKey),
       isPurgeable: (dataKey, record) => watermarks.isPurgeable(dataKey, record),
       isCurrent: (seen) => storage.isCurrent(seen),
@@ -148,6 +152,7 @@ export class Store {
         this.counts,
         this.tombstones,
         this.added,
+        this.dead,
         this.#runs,
         ...derivations,
       ],

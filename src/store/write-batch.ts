@@ -8,6 +8,7 @@ import type { BatchOperation, RecordRemoval, SeenEntry, ValueHead } from '../env
 import { assert } from '../stdx/assert.js';
 import { byteText } from '../stdx/byte-text.js';
 import { mapped } from '../stdx/filled.js';
+import type { KeptRecords } from './kept/kept-records.js';
 import { isRecordKey } from './log/record-keys.js';
 import type { BatchLoad } from './mutation-queue.js';
 import type {
@@ -33,6 +34,7 @@ type Copy = StoredRecord | DecodedHead | 'unread' | undefined;
 /** The store callbacks that a batch uses. */
 export interface BatchRules {
   readonly cache?: RecordCache | undefined;
+  readonly kept?: KeptRecords | undefined;
   /**
    * Returns the purge watermark of the key's slot. Records with timestamps up to it are not
    * applied.
@@ -167,7 +169,8 @@ export class WriteBatch implements BatchLoad {
       if (held === 'unread') this.#unread.push(slot);
     }
     slot.isCold &&= isCold;
-    if (!slot.needsValue && isDecidedByValue(pending)) {
+    if (pending.kind === 'merge') this.#rules.kept?.note(pending.record);
+    if (!slot.needsValue && (this.#mayKeep(slot, pending) || isDecidedByValue(pending))) {
       slot.needsValue = true;
       if (isHeadOnly(slot.held)) {
         slot.held = 'unread';
@@ -179,6 +182,14 @@ export class WriteBatch implements BatchLoad {
       slot.waiting = [pending];
       this.#undecided.push(slot);
     }
+  }
+
+  /** Whether a snapshot may need the record that the mutation replaces. */
+  #mayKeep({ dataKey, held }: Slot, pending: PendingMerge | PendingSwap | PendingUpdate): boolean {
+    const { kept } = this.#rules;
+    if (kept === undefined || kept.keepers.size === 0) return false;
+    if (pending.kind === 'swap' && pending.removal !== undefined) return false;
+    return kept.needsValue(dataKey, typeof held === 'object' ? held : undefined);
   }
 
   #knownCopy(pending: PendingMerge | PendingSwap | PendingUpdate): Copy {
@@ -222,14 +233,31 @@ export class WriteBatch implements BatchLoad {
   decide(): void {
     for (const slot of this.#undecided) {
       assert(slot.held !== 'unread', 'a record is read before a change to it is decided');
-      for (const pending of slot.waiting)
-        this.#decided.push({
-          pending,
-          outcome: this.#decideOne(slot, pending),
-        });
+      for (const pending of slot.waiting) {
+        const { held } = slot;
+        this.#decided.push({ pending, outcome: this.#decideOne(slot, pending) });
+        this.#keepLoser(slot, held, pending);
+      }
       slot.waiting = NONE_WAITING;
     }
     this.#undecided = [];
+  }
+
+  /** Offers the open snapshots the record that a mutation has replaced, or that arrived after a newer one. */
+  #keepLoser(slot: Slot, before: Copy, pending: PendingMerge | PendingSwap | PendingUpdate): void {
+    const { kept, watermarkMsOf } = this.#rules;
+    if (kept === undefined || kept.keepers.size === 0 || slot.removal !== undefined) return;
+    const { dataKey, held } = slot;
+    const winner = typeof held === 'object' ? held : undefined;
+    if (held !== before) {
+      // Only the head is known if no snapshot needed the record when the mutation arrived.
+      if (before === 'corrupt' || (typeof before === 'object' && 'encoded' in before))
+        this.#system.push(...kept.offer(dataKey, before, winner));
+    } else if (pending.kind === 'merge' && winner !== undefined) {
+      const { record } = pending;
+      if (compareHeads(record, winner) < 0 && record.version.ms > watermarkMsOf(dataKey))
+        this.#system.push(...kept.offer(dataKey, record, winner));
+    }
   }
 
   #decideOne(slot: Slot, pending: PendingMerge | PendingSwap | PendingUpdate): ApplyOutcome {

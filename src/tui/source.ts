@@ -26,7 +26,7 @@ export interface PlanChange {
 
 export interface NodeJobId {
   readonly job: string;
-  readonly kind: 'repair' | 'backup' | StorageJobKind;
+  readonly kind: 'repair' | 'backup' | 'snapshot' | StorageJobKind;
 }
 
 /** Sample traffic that the user can turn on and off. Each method returns a line to show. */

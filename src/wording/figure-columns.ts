@@ -54,6 +54,7 @@ export const REDIS_FIGURES: readonly Figure<RedisReport>[] = [
 export const HOT_FIGURES = {
   reads: ['reads', 'READS/S', 'rate', 0, (row) => row.readsPerSecond],
   writes: ['writes', 'WRITES/S', 'rate', 0, (row) => row.writesPerSecond],
+  waiters: ['waiters', 'WAITERS', 'rate', 0, (row) => row.waiters],
   share: ['share', 'SHARE', 'share', 2, (row) => row.share],
   limited: ['limited', 'LIMITED/S', 'rate', 1, (row) => row.limitedPerSecond],
   load: ['load', 'LOAD/S', 'rate', 1, (row) => row.loadPerSecond],

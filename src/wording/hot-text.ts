@@ -1,4 +1,5 @@
 import { formatDuration } from '../stdx/duration.js';
+import { formatRate } from '../stdx/figures.js';
 import { namesText } from '../stdx/wording.js';
 import { HOT_LIMITS } from '../core/hot/hot-limits.js';
 import type { HotKeyView, HotQuery, HotView } from '../core/hot/hot-views.js';
@@ -17,6 +18,17 @@ export function hasLargeValues(row: HotKeyView): boolean {
 export function hotKeyText({ key, isTag }: HotKeyView, show: (key: Uint8Array) => string): string {
   if (key === undefined) return isTag ? '(hidden tag)' : '(hidden)';
   return isTag ? `{${show(key)}}*` : show(key);
+}
+
+/** Names the contended keys of `kv latency`, if there are any. */
+export function contendedText(
+  rows: readonly HotKeyView[] = [],
+  show: (key: Uint8Array) => string,
+): string[] {
+  return rows.map(
+    (row) =>
+      `key ${hotKeyText(row, show)} in namespace ${row.namespace} is contended, with ${formatRate(row.waiters)} waiters`,
+  );
 }
 
 /** Says that a query found nothing. */

@@ -203,6 +203,7 @@ export class DashboardSource implements TickSource {
     await this.#query<unknown>(node, async (one, ms) => {
       if (kind === 'repair') return await one.repair({ action: 'cancel', job }, ms);
       if (kind === 'backup') return await one.backup({ action: 'cancel', id: job }, ms);
+      if (kind === 'snapshot') return await one.endSnapshot({ id: job }, ms);
       return await one.storageJob({ kind, action: 'stop', range: undefined }, ms);
     });
     return nodeJobs(await this.jobs(node)).find((one) => one.job === job);

@@ -1,5 +1,6 @@
 import type { KvClient } from '../../client/client.js';
 import type { GetOptions, PutOptions } from '../../client/options.js';
+import type { Snapshot } from '../../client/snapshot.js';
 import { badUsage, KvError } from '../../core/errors.js';
 import { userNamespaces } from '../../core/metadata/restart-lease.js';
 import { parseVersion } from '../../core/version/version.js';
@@ -45,6 +46,8 @@ export interface BatchJob extends BatchReading {
 
 interface BatchEnv {
   readonly client: KvClient;
+  /** If set, the keys are read from it. */
+  readonly snapshot?: Snapshot | undefined;
   readonly signal: AbortSignal;
   readonly nowMs: () => number;
   readonly write: (text: string) => Promise<void>;
@@ -161,7 +164,9 @@ export class Batch {
   }
 
   async #get(key: Uint8Array, options: GetOptions): Promise<LineResult> {
-    const result = await this.#env.client.get(key, options);
+    const { client, snapshot } = this.#env;
+    const result = await (snapshot?.get(key, { signal: options.signal }) ??
+      client.get(key, options));
     const exit =
       result.values.length > 1 ? EXIT.siblings : result.found ? EXIT.done : EXIT.notFound;
     return { item: getItem(key, this.#job.encoding, result), exit };

@@ -93,7 +93,7 @@ interface ExportSink {
 
 /** Writes the pages of a scan one at a time. Writes nothing if the first page fails. */
 export async function exportPages(
-  pages: AsyncIterable<ScanPage>,
+  pages: AsyncIterable<Pick<ScanPage, 'entries' | 'progress'>>,
   writer: ExportWriter,
   { write, progress }: ExportSink,
 ): Promise<ExportSize> {

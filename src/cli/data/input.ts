@@ -97,9 +97,18 @@ export class Input {
   /** Whether this reads the given regular file, by name or through a redirection. */
   reads(file: Stats): boolean {
     if (!file.isFile()) return false;
-    const { fd } = this.#stream as { readonly fd?: unknown };
-    const own = this.profile?.stats ?? (typeof fd === 'number' ? fstatSync(fd) : undefined);
+    const own = this.#stats();
     return file.ino === own?.ino && file.dev === own.dev;
+  }
+
+  /** Whether this reads a regular file, so that all its lines are there from the start. */
+  get isFile(): boolean {
+    return this.#stats()?.isFile() === true;
+  }
+
+  #stats(): Stats | undefined {
+    const { fd } = this.#stream as { readonly fd?: unknown };
+    return this.profile?.stats ?? (typeof fd === 'number' ? fstatSync(fd) : undefined);
   }
 
   /** The extension in lower case, such as `.csv` for `A.CSV.gz`. */

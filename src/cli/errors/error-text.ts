@@ -71,7 +71,7 @@ function conditionLines({ condition }: KvError): readonly string[] {
 }
 
 function valueText(value: Uint8Array | undefined): string {
-  if (value === undefined) return '(too large to show)';
+  if (value === undefined) return '(not shown; read the key to see it)';
   const text = utf8DecodeStrict(value);
   if (text === undefined) return `0x${value.toHex()}`;
   return isPrintable(text) && text === text.trim() ? text : cleanText(JSON.stringify(text));

@@ -22,6 +22,8 @@ const COMMANDS: Partial<Record<ErrorCode | AlertCode, readonly string[]>> = {
   KV_HEAL_BLOCKED: ['kv cluster heal', 'kv help cluster heal'],
   KV_RING_DISAGREES: ['kv ring show'],
   KV_MIXED_RELEASES: ['kv cluster upgrade'],
+  KV_COPY_PARTIAL: ['kv help namespace accept-copy'],
+  KV_NO_SNAPSHOT: ['kv cluster upgrade'],
   KV_UPGRADE_UNFINISHED: ['kv cluster upgrade', 'kv cluster upgrade --finish'],
   KV_RACK_DIFFERS: ['kv help node set-rack'],
   KV_REPLICAS_CROWDED: ['kv node list', 'kv help node set-rack'],

@@ -140,11 +140,20 @@ export class LoopGuard {
 
   /** Stores a record in the target, after the marks that cover it. @throws KvError */
   async store(record: KeyRecord): Promise<void> {
-    const { target } = this.#pair;
-    const maxAgeMs = target.view.changesMs === undefined ? RENEW_MS.idle : RENEW_MS.busy;
-    await this.#begin(maxAgeMs);
+    await this.#cover();
     // After an outage or a rate limit, a write gets a new version, which the marks must cover too.
-    await target.store(record, () => this.#begin(maxAgeMs));
+    await this.#pair.target.store(record, () => this.#cover());
+  }
+
+  /** Stores records in one transaction, which may take longer than a mark covers. @throws KvError */
+  async storeTogether(records: readonly KeyRecord[]): Promise<void> {
+    await this.#pair.target.storeTogether(records, () => this.#cover());
+    await this.#cover();
+  }
+
+  #cover(): Promise<void> {
+    const hasFeed = this.#pair.target.view.changesMs !== undefined;
+    return this.#begin(hasFeed ? RENEW_MS.busy : RENEW_MS.idle);
   }
 
   /** Marks the end of the writes so far, so that later ones count as the target's own. */

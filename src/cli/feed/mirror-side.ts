@@ -1,18 +1,23 @@
 import type { KvClient } from '../../client/client.js';
 import { isOutage } from '../../client/feed.js';
+import type { Scan, ScanOptions } from '../../client/scan.js';
+import type { Snapshot } from '../../client/snapshot.js';
 import { expected, KvError } from '../../core/errors.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
 import { quoteBytes } from '../../core/quote-bytes.js';
+import { transactionRefusal } from '../../core/transaction.js';
 import { compareStamps, type Stamp } from '../../core/version/version.js';
 import type { DescribeView } from '../../core/views/describe-views.js';
 import type { NamespaceView } from '../../core/views/namespace-views.js';
 import type { Clock } from '../../env/clock.js';
 import { pause } from '../../env/pause.js';
 import { compareBytes, utf8Encode } from '../../stdx/bytes.js';
+import { countOf } from '../../stdx/wording.js';
 import { clusterClock } from '../data/cluster-clock.js';
 import type { KeyRecord, RecordValue } from '../data/records.js';
 import { retryWhileLimited } from '../data/retry-while-limited.js';
 import { storeRecord } from '../data/store-record.js';
+import { hasSnapshots } from '../keys/one-moment.js';
 import { cleanText } from '../output/show-key.js';
 
 /** Each read may return the largest value, so this bounds the memory of a comparison. */
@@ -22,6 +27,8 @@ export const NO_STAMP: Stamp = { ms: 0, logical: 0 };
 /** A mirror's write has a version at most this long after its last mark. */
 export const COVERS_MS = 10_000;
 const RETRY_MS = 500;
+/** Reads renew a snapshot's lease. That of a mirror which has died ends after this time. */
+const LEASE_MS = 60_000;
 
 /** A key's values, with the version of its last write or deletion. */
 export interface KeyCopy extends KeyRecord {
@@ -41,6 +48,8 @@ interface SideOptions {
   readonly signal: AbortSignal;
   /** If set, a request is repeated until the cluster's outage is over. */
   readonly onRetry?: ((error: KvError) => void) | undefined;
+  /** If set, reads and scans use it. */
+  readonly snapshot?: Snapshot | undefined;
 }
 
 /** The source or the target of a mirror. */
@@ -51,6 +60,7 @@ export class MirrorSide {
   readonly id: string;
   readonly title: string;
   #view: NamespaceView;
+  #described: DescribeView;
   #nowMs: () => number;
   #describedMs: number;
   #written = NO_STAMP;
@@ -69,6 +79,7 @@ export class MirrorSide {
     const title = `namespace ${view.name} of cluster ${described.cluster} ${options.where ?? ''}`;
     this.title = cleanText(title.trimEnd());
     this.#view = view;
+    this.#described = described;
     this.#nowMs = clusterClock(described, () => options.clock.wallMs());
     this.#describedMs = options.clock.monotonicMs();
   }
@@ -76,6 +87,15 @@ export class MirrorSide {
   /** The namespace's settings at the last `check`. */
   get view(): NamespaceView {
     return this.#view;
+  }
+
+  /** Whether the cluster is past the upgrade that brings snapshots and partial marks. */
+  get hasSnapshots(): boolean {
+    return hasSnapshots(this.#described);
+  }
+
+  get nodeCount(): number {
+    return this.#described.nodes.length;
   }
 
   /** A level for reads that needs no more replicas than the writes do. */
@@ -108,6 +128,7 @@ export class MirrorSide {
     if (!isSame || clock.monotonicMs() - this.#describedMs >= maxAgeMs) {
       const described = await this.ask(() => client.describe());
       this.#refuseOthers([described]);
+      this.#described = described;
       this.#nowMs = clusterClock(described, () => clock.wallMs());
       this.#describedMs = clock.monotonicMs();
     }
@@ -154,21 +175,42 @@ export class MirrorSide {
   }
 
   /** @throws KvError */
+  snapshot(): Promise<Snapshot> {
+    const { client, namespace, signal } = this.options;
+    return client.snapshot({ namespace, signal, leaseMs: LEASE_MS });
+  }
+
+  /** Returns this side as a snapshot shows it. No read waits for an outage, which the snapshot may not outlast. */
+  at(snapshot: Snapshot): MirrorSide {
+    const options = { ...this.options, snapshot, onRetry: undefined };
+    const side = new MirrorSide(options, this.#described, this.#view);
+    side.#nowMs = this.#nowMs;
+    return side;
+  }
+
+  scan({ level, ...options }: Pick<ScanOptions, 'prefix' | 'level' | 'cursor'>): Scan {
+    const { client, namespace, signal, snapshot } = this.options;
+    const own = { signal, ...options };
+    return snapshot?.scan(own) ?? client.scan({ namespace, level, ...own });
+  }
+
+  /** @throws KvError */
   async read(
     key: Uint8Array,
     level = this.#view.mode === 'serial' ? undefined : 'quorum',
   ): Promise<KeyCopy> {
-    const { client, namespace, signal } = this.options;
-    const { values, version } = await this.ask(() => client.get(key, { namespace, level, signal }));
+    const { client, namespace, signal, snapshot } = this.options;
+    const { values, version } = await this.ask(
+      () => snapshot?.get(key, { signal }) ?? client.get(key, { namespace, level, signal }),
+    );
     return { key, values, version: version ?? NO_STAMP };
   }
 
   /** The nodes decide whether a value has expired, so no wrong clock here drops one. @throws KvError */
   async store(record: KeyRecord, beforeWrite?: () => Promise<void>): Promise<Stamp> {
-    const { mode, defaultTtlMs } = this.#view;
     const target = {
-      hasSiblings: mode === 'siblings',
-      ttlMs: defaultTtlMs === this.appliedTtlMs ? undefined : ('never' as const),
+      hasSiblings: this.#view.mode === 'siblings',
+      ttlMs: this.#ownExpiry(record),
       beforeWrite,
       halted: this.options.signal,
       ...this.options,
@@ -177,6 +219,36 @@ export class MirrorSide {
       () => storeRecord(record, target),
       () => `the target did not store ${quoteBytes(record.key)}`,
     );
+    return this.#noteWritten(version);
+  }
+
+  /** Whether `storeTogether` takes these records of a serial source. */
+  fitsTransaction(records: readonly KeyRecord[]): boolean {
+    const transaction = { conditions: [], writes: records.map(writeOf), id: undefined };
+    return this.#view.mode === 'serial' && transactionRefusal(transaction) === undefined;
+  }
+
+  /** Stores records in one transaction. @throws KvError */
+  async storeTogether(records: readonly KeyRecord[], beforeWrite: () => Promise<void>) {
+    const { client, namespace, level, signal } = this.options;
+    const writes = records.map((record) => {
+      const expiresAtMs = record.values[0]?.expiresAtMs ?? this.#ownExpiry(record);
+      return { ...writeOf(record), ...(record.values.length > 0 && { expiresAtMs }) };
+    });
+    const { version } = await this.ask(
+      () => beforeWrite().then(() => client.transact({ writes }, { namespace, level, signal })),
+      () => `the target did not store ${countOf(records.length, 'change')}`,
+    );
+    this.#noteWritten(version);
+  }
+
+  /** Keeps the default TTL from a value without an expiry, unless it is meant to apply. */
+  #ownExpiry({ isLasting = false }: KeyRecord): 'never' | undefined {
+    const applied = isLasting ? undefined : this.appliedTtlMs;
+    return this.#view.defaultTtlMs === applied ? undefined : 'never';
+  }
+
+  #noteWritten(version: Stamp): Stamp {
     if (compareStamps(version, this.#written) > 0) this.#written = version;
     return version;
   }
@@ -211,6 +283,12 @@ export class MirrorSide {
     }));
     return hasSameValues({ key: wanted.key, values }, held, atMs);
   }
+}
+
+function writeOf({ key, values: [first] }: KeyRecord) {
+  return first
+    ? ({ kind: 'put', key, value: first.value, ttlMs: undefined } as const)
+    : ({ kind: 'delete', key } as const);
 }
 
 /** Whether two keys have the same values and expiries, apart from values that are over at `atMs`. */

@@ -1,4 +1,4 @@
-import { isOutage, type ChangesOptions, type ChangesPage } from '../../client/feed.js';
+import { isOutage } from '../../client/feed.js';
 import { badUsage, expected } from '../../core/errors.js';
 import { decodeFeedCursor } from '../../core/feed/feed-cursor.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
@@ -6,20 +6,22 @@ import { byteText } from '../../stdx/byte-text.js';
 import type { KeyRecord } from '../data/records.js';
 import type { CursorFile } from './cursor-file.js';
 import { LoopGuard, type MirrorPair } from './loop-guard.js';
-import { MirrorSide, NO_STAMP, READS_AT_ONCE } from './mirror-side.js';
+import { MirrorSide, NO_STAMP, READS_AT_ONCE, type KeyCopy } from './mirror-side.js';
+import { copyOf, Moments, type FeedTask, type Step } from './moments.js';
+import { isShared, PartialMark } from './partial-mark.js';
 import { Receipt } from './receipt.js';
-import { recordOf } from './render-changes.js';
 import { differencesText } from './render-verify.js';
 import { isEmpty, verify, wrongKeys, type Difference } from './verify.js';
 
 const WRITES_AT_ONCE = 512;
 const DESCRIBE_EVERY_MS = 4_000;
 
-export interface MirrorTask extends MirrorPair {
-  readonly feed: Pick<ChangesOptions, 'cursor' | 'follow' | 'timeoutMs' | 'onRetry'>;
+export interface MirrorTask extends FeedTask {
   readonly cursorFile: Pick<CursorFile, 'advance' | 'isUnverified' | 'receipt'>;
   /** Called once, unless the copy is known to be wrong. */
   readonly onCaughtUp: (changes: number) => Promise<void>;
+  /** Called when the copy of a serial namespace reaches a moment, and without one when it leaves them. */
+  readonly onMoment?: (timeMs: number | undefined) => Promise<void>;
   /** Copies the ids of serial writes when the feed has ended, and returns whether there were any. */
   readonly copyIds?: () => Promise<boolean>;
 }
@@ -35,11 +37,35 @@ export async function mirror(task: MirrorTask): Promise<number> {
   const { feed } = task;
   // A single copy in the other direction is how a user gets lost data back.
   const mayOverwrite = feed.cursor === undefined && feed.follow === false;
-  const { changes, cursor } = await storeFeed(task, mayOverwrite);
-  if ((await task.copyIds?.()) !== true) return changes;
+  let pass = await storeFeed(task, mayOverwrite);
   // An id without its write would make a retry in the target look like a repeat.
-  const newer = await storeFeed({ ...task, feed: { ...feed, cursor } }, mayOverwrite);
-  return changes + newer.changes;
+  if ((await task.copyIds?.()) === true) pass = await storeRest(task, pass, mayOverwrite);
+  if (task.source.view.mode === 'serial' && isShared(task))
+    await new PartialMark(task).leave(pass.cursor);
+  return pass.changes;
+}
+
+async function storeRest(task: MirrorTask, done: Pass, mayOverwrite: boolean): Promise<Pass> {
+  const feed = { ...task.feed, cursor: done.cursor };
+  const { changes, cursor } = await storeFeed({ ...task, feed }, mayOverwrite);
+  return { changes: done.changes + changes, cursor };
+}
+
+/** Workers have no moment in common, so they copy key by key. */
+function stepsOf(task: MirrorTask): AsyncGenerator<Step, void, undefined> {
+  if (task.source.view.mode !== 'serial' || isShared(task)) return pagesOf(task);
+  return new Moments(task, isInSnapshot(task.feed.cursor)).steps();
+}
+
+async function* pagesOf({
+  source,
+  prefix,
+  worker,
+  feed,
+}: FeedTask): AsyncGenerator<Step, void, undefined> {
+  const { client, namespace, signal } = source.options;
+  const changes = client.changes({ namespace, prefix, worker, signal, snapshot: true, ...feed });
+  for await (const page of changes.pages()) yield { ...page, changes: page.changes.map(copyOf) };
 }
 
 /**
@@ -47,10 +73,10 @@ export async function mirror(task: MirrorTask): Promise<number> {
  * cursor never runs ahead of the target, and no key goes back. @throws KvError
  */
 async function storeFeed(task: MirrorTask, mayOverwrite: boolean): Promise<Pass> {
-  const { source, target, prefix, worker, feed, cursorFile } = task;
-  const { client, namespace, signal } = source.options;
+  const { source, target, feed, cursorFile } = task;
   const isNew = feed.cursor === undefined;
   const guard = new LoopGuard(task, mayOverwrite);
+  const writer = new StepWriter(task, guard);
   const receipt = new Receipt(task, cursorFile);
   if (!isNew) await receipt.resume();
   else if (!(await isEmpty(task))) {
@@ -59,9 +85,7 @@ async function storeFeed(task: MirrorTask, mayOverwrite: boolean): Promise<Pass>
     task.warn({ code: 'KV_INPUT_AMBIGUOUS', message });
   }
   const beganMs = source.nowMs();
-  const pages = client
-    .changes({ namespace, prefix, worker, signal, snapshot: true, ...feed })
-    .pages();
+  const pages = stepsOf(task);
   let changes = 0;
   let reached = feed.cursor;
   let hasCaughtUp = false;
@@ -74,17 +98,14 @@ async function storeFeed(task: MirrorTask, mayOverwrite: boolean): Promise<Pass>
     const before = changes;
     if (isCaughtUp || next.value.changes.length > 0) {
       await target.check('target', DESCRIBE_EVERY_MS);
-      changes += await storePage(next.value, guard, overwrites ? task : undefined);
+      changes += await writer.store(next.value, overwrites);
     }
     overwrites &&= isInSnapshot(cursor);
     if (isCaughtUp) await guard.finish();
     const isKept = await receipt.keep(changes > before);
     await cursorFile.advance(cursor);
     // The comparison needs a time up to which the feed has caught up, which only a new start gives.
-    if (!isKept) {
-      const rest = await storeFeed({ ...task, feed: { ...feed, cursor } }, false);
-      return { changes: changes + rest.changes, cursor: rest.cursor };
-    }
+    if (!isKept) return await storeRest(task, { changes, cursor }, false);
     reached = cursor;
     if (isCaughtUp && !hasCaughtUp && (await isRight(task, receipt, beganMs))) {
       cursorFile.isUnverified = false;
@@ -103,22 +124,49 @@ function isInSnapshot(cursor: string | undefined): boolean {
   return cursor === undefined || decodeFeedCursor(cursor).scan !== undefined;
 }
 
-/** With `saving`, it first saves the target's values that the page replaces. */
-async function storePage(
-  { changes }: ChangesPage,
-  guard: LoopGuard,
-  saving: MirrorPair | undefined,
-): Promise<number> {
-  const latest = new Map(
-    changes.map((one) => [
-      byteText(one.key),
-      { version: one.version ?? NO_STAMP, ...recordOf(one) },
-    ]),
-  );
-  const records = await guard.admit([...latest.values()]);
-  if (saving?.save) await eachAtOnce(records, READS_AT_ONCE, (one) => saveFormer(saving, one));
-  await eachAtOnce(records, Math.min(records.length, WRITES_AT_ONCE), (one) => guard.store(one));
-  return changes.length - (latest.size - records.length);
+/** Stores steps. The target is marked whenever a write leaves it between two moments. */
+class StepWriter {
+  readonly #task: MirrorTask;
+  readonly #guard: LoopGuard;
+  readonly #mark: PartialMark;
+  #isMarked = false;
+
+  constructor(task: MirrorTask, guard: LoopGuard) {
+    this.#task = task;
+    this.#guard = guard;
+    this.#mark = new PartialMark(task);
+  }
+
+  /** With `saves`, it first saves the target's values that the step replaces. @throws KvError */
+  async store({ changes, momentMs }: Step, saves: boolean): Promise<number> {
+    const task = this.#task;
+    const latest = new Map(changes.map((one) => [byteText(one.key), one]));
+    const records = await this.#guard.admit([...latest.values()]);
+    if (saves && task.save)
+      await eachAtOnce(records, READS_AT_ONCE, (one) => saveFormer(task, one));
+    if (momentMs !== undefined && task.target.fitsTransaction(records))
+      await this.#guard.storeTogether(records);
+    else await this.#storeEach(records, momentMs !== undefined);
+    if (momentMs !== undefined) {
+      await this.#mark.clear();
+      this.#isMarked = false;
+      await task.onMoment?.(momentMs);
+    } else if (this.#isMarked) await this.#mark.set();
+    return changes.length - (latest.size - records.length);
+  }
+
+  async #storeEach(records: readonly KeyCopy[], reachesMoment: boolean): Promise<void> {
+    const { source, target, onMoment } = this.#task;
+    if (records.length === 0) return;
+    // Outside serial mode, no step is a transaction.
+    const isUsual = reachesMoment && target.view.mode !== 'serial';
+    if (source.view.mode === 'serial' && !isUsual) await onMoment?.(undefined);
+    this.#isMarked = true;
+    await eachAtOnce(records, Math.min(records.length, WRITES_AT_ONCE), async (one) => {
+      await this.#mark.set();
+      await this.#guard.store(one);
+    });
+  }
 }
 
 async function saveFormer({ target, save }: MirrorPair, wanted: KeyRecord): Promise<void> {

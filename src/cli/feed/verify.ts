@@ -1,13 +1,15 @@
+import { expected, KvError } from '../../core/errors.js';
 import { shareBounds } from '../../core/feed/feed-cursor.js';
 import { isCountedByCentre } from '../../core/rebalance/owner-quorums.js';
 import { tokenOf } from '../../core/ring/token.js';
-import { decodeCursor, encodeCursor } from '../../core/scan/scan-cursor.js';
 import { compareStamps, type Stamp } from '../../core/version/version.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { compareBytes } from '../../stdx/bytes.js';
 import type { KeyRecord } from '../data/records.js';
+import { sharePages } from '../data/share-pages.js';
 import { LoopGuard, type MirrorPair } from './loop-guard.js';
 import { NO_STAMP, READS_AT_ONCE, type KeyCopy, type MirrorSide } from './mirror-side.js';
+import { isShared, PartialMark, partialMarks } from './partial-mark.js';
 
 const BATCH_KEYS = 4_096;
 const EXAMPLES = 10;
@@ -75,6 +77,32 @@ export async function verify(task: VerifyTask): Promise<VerifyReport> {
   return report;
 }
 
+/**
+ * Ends a mend that no feed follows. It has read the source key by key, so the copy stays marked unless
+ * it equals a snapshot. @throws KvError
+ */
+export async function clearMarkIfWhole(pair: MirrorPair): Promise<void> {
+  const { source, target, warn } = pair;
+  if (source.view.mode !== 'serial' || (await partialMarks(target, pair)).length === 0) return;
+  const message = `${target.title} stays marked as a partial copy, because it may hold part of a transaction: to bring it to one moment of its source, mirror with --cursor-file, or mend without --worker while the source has no writers`;
+  if (!isShared(pair) && (await equalsOneMoment(pair))) await new PartialMark(pair).clear();
+  else warn({ code: 'KV_COPY_PARTIAL', message });
+}
+
+async function equalsOneMoment(pair: MirrorPair): Promise<boolean> {
+  const opened = await pair.source.snapshot().catch(expected);
+  // Without a snapshot, a second comparison that finds nothing shows that the source is at rest.
+  const snapshot = opened instanceof KvError ? undefined : opened;
+  const source = snapshot ? pair.source.at(snapshot) : pair.source;
+  try {
+    if ((await partialMarks(source, pair)).length > 0) return false;
+    const report = await verify({ ...pair, source, untilMs: Infinity, stopsAt: () => true });
+    return report.stopped === undefined;
+  } finally {
+    await snapshot?.close();
+  }
+}
+
 /** Counts the keys that are known to have differed. */
 export function wrongKeys({ missing, different, extra }: VerifyReport): number {
   return missing + different + extra;
@@ -86,23 +114,11 @@ export async function* scanShare(
   { prefix, worker }: MirrorPair,
   level?: string,
 ): AsyncGenerator<KeyRecord & { readonly token: number }, undefined> {
-  const { client, namespace, signal } = side.options;
-  const { fromToken, toToken } = shareBounds(worker?.index, worker?.count);
-  for (let cursor: string | undefined; ;) {
-    const scan = client.scan({ namespace, prefix, level, signal, cursor });
-    const page = await side.ask(() => scan.pages().next());
-    if (page.done === true) return;
-    for (const entry of page.value.entries) {
-      const token = tokenOf(entry.key);
-      if (token >= toToken) return;
-      if (token >= fromToken) yield { key: entry.key, values: entry.siblings ?? [entry], token };
-    }
-    cursor = page.value.cursor;
-    const at = cursor === undefined ? undefined : decodeCursor(cursor);
-    if (at === undefined || at.token >= toToken) return;
-    if (at.token < fromToken)
-      cursor = encodeCursor({ ...at, token: fromToken, key: new Uint8Array(0) });
-  }
+  const pageAt = (cursor: string | undefined) =>
+    side.ask(() => side.scan({ prefix, level, cursor }).pages().next());
+  for await (const { entries } of sharePages(pageAt, worker))
+    for (const entry of entries)
+      yield { key: entry.key, values: entry.siblings ?? [entry], token: tokenOf(entry.key) };
 }
 
 /** Whether the target has none of the keys that the mirror covers. @throws KvError */
@@ -193,6 +209,7 @@ async function mend(
   found: Difference[],
 ): Promise<Difference[]> {
   const { target, save } = pair;
+  const mark = new PartialMark(pair);
   await guard.allow(await guard.suspects(found));
   const mended: Difference[] = [];
   await eachAtOnce(found, READS_AT_ONCE, async (one) => {
@@ -205,6 +222,7 @@ async function mend(
       const isKnown = known.some((state) => target.holds(state, former, target.nowMs()));
       if (former.values.length > 0 && !isKnown) await save?.(former);
       known.push(former, { key, values });
+      await mark.set();
       await guard.store(wanted);
       wanted = await compare(pair, one.key);
     }

@@ -7,7 +7,12 @@ import {
   noKeysText,
   uncountedGroups,
 } from '../../wording/hot-text.js';
-import type { HotKeyView, HotQuery, HotView } from '../../core/hot/hot-views.js';
+import {
+  isContended,
+  type HotKeyView,
+  type HotQuery,
+  type HotView,
+} from '../../core/hot/hot-views.js';
 import { hotJson } from '../../host/hot-json.js';
 import { encodeKey, type KeyEncoding } from '../../host/key-encoding.js';
 import { namesText } from '../../stdx/wording.js';
@@ -52,7 +57,10 @@ export function renderHot(shown: ShownHot, options: RenderOptions): string {
     return document([noKeysText(query), ...adviceLines(earlier, options)]);
   }
   const notes = [
-    keys.some(isHot)
+    keys.some(isContended)
+      ? 'WAITERS is the average number of calls that waited for the locks of a key'
+      : [],
+    keys.some((row) => isHot(row) || isContended(row))
       ? []
       : `no key is hot: each has fewer than ${HOT_LIMITS.hotPerSecond} operations a second`,
     keys.some(({ isTag, key }) => isTag && key !== undefined)
@@ -74,16 +82,16 @@ function columnsOf(
     encoding === 'utf8'
       ? showKey(key, { bounded: bounded && !wide })
       : encodeKey(key, encoding).text;
-  const { reads, writes, share, limited, load } = HOT_FIGURES;
+  const { reads, writes, waiters, share, limited, load } = HOT_FIGURES;
   const peak: Column<HotKeyView> = { title: 'PEAK AT', cell: (row) => timeText(row.peakAtMs ?? 0) };
   return [
     {
       title: 'KEY',
       cell: (row) => hotKeyText(row, show),
-      role: (row) => (isHot(row) ? 'warn' : undefined),
+      role: (row) => (isHot(row) || isContended(row) ? 'warn' : undefined),
     },
     { title: 'NAMESPACE', cell: (row) => row.namespace },
-    ...[reads, writes, share].map(figureColumn),
+    ...[reads, writes, ...(view.keys.some(isContended) ? [waiters] : []), share].map(figureColumn),
     { title: 'REPLICAS', cell: (row) => namesText(row.replicas), drop: 3 },
     figureColumn(limited),
     { ...figureColumn(load), drop: 0, wide: !view.keys.some(hasLargeValues) },

@@ -9,6 +9,7 @@ import {
   type JobView,
   type NodeJobs,
 } from '../../core/views/job-views.js';
+import type { SnapshotView } from '../../core/views/snapshot-views.js';
 import { UNKNOWN, formatKnownSize, formatElapsed } from '../../stdx/figures.js';
 import {
   backupJob,
@@ -21,13 +22,14 @@ import {
 } from '../../wording/job-progress.js';
 import { rateText } from '../../wording/pace-text.js';
 import { percent } from '../../wording/plan-text.js';
+import { openSnapshots } from '../../wording/snapshot-job.js';
 import { queryEach, type QueriedNode } from '../each-node.js';
 import { missingWarnings, type MissingPart, type Warning } from '../output/envelope.js';
-import { document } from '../output/lines.js';
+import { document, timeText } from '../output/lines.js';
 import { fewOf, renderLongTable } from '../output/many-rows.js';
 import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
-import type { Column } from '../output/table.js';
+import { renderTable, type Column } from '../output/table.js';
 import { silentText } from '../repair/known-repairs.js';
 import { responsesOf } from '../ring/fetch-ring.js';
 import { recordsOf } from './job-records.js';
@@ -38,6 +40,7 @@ export interface JobListing {
   readonly jobs: readonly JobView[];
   /** Kept apart, so that a script that waits for `jobs` to empty does not wait for them. */
   readonly cleanups: readonly JobView[];
+  readonly snapshots: readonly SnapshotView[];
   /** The ended jobs that nodes remember, as in the dashboard. Those with a problem come first. */
   readonly recent: readonly JobView[];
   readonly missing: readonly MissingPart[];
@@ -68,6 +71,7 @@ export async function listJobs(client: KvClient): Promise<JobListing> {
     topology,
     jobs,
     cleanups,
+    snapshots: openSnapshots(ring.status),
     recent,
     missing,
     warnings: missingWarnings([...missing, ...refused]),
@@ -132,6 +136,19 @@ export function renderJobRows(
     ),
   ]);
 }
+
+/** Renders the open snapshots as a further table, if there are any. */
+export function renderSnapshots(rows: readonly SnapshotView[], options: RenderOptions): string {
+  return rows.length === 0 ? '' : document(['', ...renderTable(SNAPSHOT_COLUMNS, rows, options)]);
+}
+
+const SNAPSHOT_COLUMNS: readonly Column<SnapshotView>[] = [
+  { title: 'SNAPSHOT', cell: ({ id }) => id },
+  { title: 'NAMESPACE', cell: ({ namespace }) => namespace },
+  { title: 'MOMENT', cell: ({ timeMs }) => timeText(timeMs), drop: 1 },
+  { title: 'AGE', align: 'right', cell: ({ ageMs }) => formatElapsed(ageMs) },
+  { title: 'SPACE', align: 'right', cell: ({ keptBytes }) => formatKnownSize(keptBytes) },
+];
 
 const COLUMNS: readonly Column<JobView>[] = [
   { title: 'JOB', cell: ({ job }) => job },

@@ -19,6 +19,7 @@ import { throttleLine, throttleOf } from './job-throttle.js';
 import { BACKUP_DRIVER, REPAIR_DRIVER, storageDriver } from './node-jobs.js';
 import { servePlan } from './plan-verbs.js';
 import { RESTART_DRIVER, RESTORE_DRIVER } from './recorded-jobs.js';
+import { SNAPSHOT_DRIVER } from './snapshot-driver.js';
 
 /** The job to act on. */
 export const JOB_ARG = {
@@ -39,6 +40,7 @@ const DRIVERS = new Map([
   ['drop', cleanupDriver('drop')],
   ['restart', RESTART_DRIVER],
   ['restore', RESTORE_DRIVER],
+  ['snapshot', SNAPSHOT_DRIVER],
 ]);
 
 /** Applies a verb of `kv job` to any kind of job, and prints the result. @throws KvError */

@@ -1,3 +1,5 @@
+import { KvManyError } from '../../client/operations/many-keys.js';
+
 /** Maximum number of concurrent operations per command. */
 const AT_ONCE = 32;
 
@@ -20,6 +22,26 @@ export async function eachKey<T>(
     settled.push(...(await Promise.all(part.map((key) => settle(key, run)))));
   }
   return settled;
+}
+
+/** Returns the outcomes of one call for all keys, such as `getMany`. */
+export async function allKeys<T>(
+  keys: readonly Uint8Array[],
+  call: Promise<readonly T[]>,
+): Promise<readonly KeyOutcome<T>[]> {
+  const { results, failures } = await call.then(
+    (all) => ({ results: all, failures: [] }),
+    (error: unknown) => {
+      if (error instanceof KvManyError) return error as KvManyError<T>;
+      return { results: [], failures: keys.map(() => ({ error })) };
+    },
+  );
+  let failed = 0;
+  return keys.map((key, at) => {
+    const result = results[at];
+    if (result !== undefined) return { kind: 'done', key, result };
+    return { kind: 'failed', key, error: failures[failed++]?.error };
+  });
 }
 
 async function settle<T>(

@@ -1,14 +1,16 @@
 import { randomUUID } from 'node:crypto';
 import type { KvClient, ReadOptions, ReadResult, WriteResult } from '../../client/client.js';
+import type { Snapshot } from '../../client/snapshot.js';
 import { badUsage, expected, KvError } from '../../core/errors.js';
 import type { TraceView } from '../../core/views/trace-views.js';
 import { namesText } from '../../stdx/wording.js';
 import type { Printer } from '../base-command.js';
 import type { ClientCommand, ConnectionFlags } from '../client-command.js';
 import type { BatchEnd, BatchJob } from '../data/batch.js';
+import type { Input } from '../data/input.js';
 import { EXIT, Interrupted } from '../errors/exit-codes.js';
 import { cleanText, showKey } from '../output/show-key.js';
-import { eachKey, type KeyOutcome } from './each-key.js';
+import { allKeys, eachKey, type KeyOutcome } from './each-key.js';
 import { givenFlags, type Token } from './given-flags.js';
 import { idFacts } from './id-facts.js';
 import { DONE, operationError, type Operation } from './operation-error.js';
@@ -35,6 +37,15 @@ interface KeyRequest<T> extends Pick<Operation, 'kind' | 'id'> {
   /** Arguments after the key that repeat the operation; false if they cannot be typed. */
   readonly operands?: readonly string[] | false;
   readonly run: (client: KvClient, key: Uint8Array) => Promise<T>;
+  /** Takes the place of `run` for several keys. @throws KvManyError */
+  readonly runMany?: (client: KvClient) => Promise<readonly T[]>;
+}
+
+/** A batch that has connected, and has read no line yet. */
+export interface BatchStart {
+  readonly client: KvClient;
+  readonly input: Input;
+  readonly signal: AbortSignal;
 }
 
 /** The command line of a batch. */
@@ -42,6 +53,8 @@ interface BatchCall {
   readonly flags: ConnectionFlags & { readonly 'ignore-fields'?: readonly string[] | undefined };
   readonly raw: readonly Token[];
   readonly files: readonly (string | undefined)[];
+  /** Returns the snapshot from which to read, if any. */
+  readonly snapshotOf?: (start: BatchStart) => Promise<Snapshot | undefined>;
 }
 
 type Caller = Printer & Pick<ClientCommand, 'withClient'>;
@@ -83,7 +96,7 @@ export async function runOnKeys<T extends ReadResult | WriteResult>(
 async function runEach<T extends ReadResult | WriteResult>(
   client: KvClient,
   printer: Printer,
-  { kind, id, keys, flags, raw, operands = [], run }: KeyRequest<T>,
+  { kind, id, keys, flags, raw, operands = [], run, runMany }: KeyRequest<T>,
 ): Promise<readonly FinishedKey<T>[]> {
   // --trace prints the whole trace, and -v its first line. JSON output has it in the result.
   const showTrace = async (key: Uint8Array, trace: TraceView | undefined): Promise<void> => {
@@ -92,7 +105,9 @@ async function runEach<T extends ReadResult | WriteResult>(
     const render = flags.trace ? renderTrace : summariseTrace;
     await printer.output.note(render(trace, key, printer.noteOptions));
   };
-  const settled = await eachKey(keys, (key) => run(client, key));
+  const settled = await (runMany && keys.length > 1
+    ? allKeys(keys, runMany(client))
+    : eachKey(keys, (key) => run(client, key)));
   const done = settled.filter((one) => one.kind === 'done');
   for (const { key, result } of done) {
     await showTrace(key, result.trace);
@@ -114,7 +129,7 @@ async function runEach<T extends ReadResult | WriteResult>(
 /** Runs `--batch` on the file in `files`, or on standard input. */
 export async function runBatch(
   caller: Caller & Pick<ClientCommand, 'noteTarget'>,
-  { flags, raw, files }: BatchCall,
+  { flags, raw, files, snapshotOf }: BatchCall,
   job: BatchJob,
 ): Promise<void> {
   if (files[1] !== undefined)
@@ -140,9 +155,10 @@ export async function runBatch(
       // If no node responds, the batch reports that for each of its keys.
       if (job.kind !== 'get')
         await caller.noteTarget(client, action, job.options.namespace).catch(expected);
+      const snapshot = await snapshotOf?.({ client, input, signal });
       return await new Batch(
         { ...job, ...reading },
-        { client, signal, write, nowMs: Date.now },
+        { client, snapshot, signal, write, nowMs: Date.now },
       ).run(input);
     },
   ).finally(async () => {

@@ -4,7 +4,7 @@ import { badUsage, KvError } from '../../core/errors.js';
 import {
   COMPARISONS,
   parseCounter,
-  type Condition,
+  type KeyCondition,
   type Transaction,
   type TransactionWrite,
 } from '../../core/transaction.js';
@@ -92,40 +92,55 @@ export const TRANSACTION_FLAGS = {
   'if-present': repeatable('CONDITION', 'KEY', 'the key has a value'),
   'if-value': repeatable('CONDITION', 'KEY=TEXT', 'the key has this value'),
   'if-version': repeatable('CONDITION', 'KEY=VERSION', 'the key has this version'),
+  'if-empty': repeatable(
+    'CONDITION',
+    'PREFIX',
+    'no key starts with this prefix, which has a {tag}',
+  ),
   put: repeatable('WRITE', 'KEY=TEXT', 'write a value'),
   add: repeatable('WRITE', 'KEY=N', 'add to a counter; N may be negative'),
   delete: repeatable('WRITE', 'KEY', 'delete a key'),
+  append: repeatable(
+    'WRITE',
+    'PREFIX=TEXT',
+    'write under a new key that sorts last; needs a {tag}',
+  ),
 };
 
 type TransactionFlags = Partial<Interfaces.InferredFlags<typeof TRANSACTION_FLAGS>>;
 
-/** Parses the flags of `txn`. @throws KvError KV_USAGE, KV_KEY_INVALID */
-export function parseTransaction(flags: TransactionFlags, encoding: KeyEncoding): Transaction {
+/** Parses the flags of `txn`, except `--if-empty`. @throws KvError KV_USAGE, KV_KEY_INVALID */
+export function parseTransaction(
+  flags: TransactionFlags,
+  encoding: KeyEncoding,
+): Transaction<KeyCondition> {
   const keys = (name: keyof typeof TRANSACTION_FLAGS) =>
     (flags[name] ?? []).map((text) => parseKey(text, encoding));
   const pairs = (name: keyof typeof TRANSACTION_FLAGS) =>
     (flags[name] ?? []).map((text) => pairIn(name, text, encoding));
+  const values = (kind: 'put' | 'append') =>
+    pairs(kind).map(([key, text]): TransactionWrite => {
+      const value = argumentBytes(text, 'write binary values with the client library');
+      return { kind, key, value, ttlMs: undefined };
+    });
   return {
     conditions: [
       ...(flags.if ?? []).map((text) => comparisonIn(text, encoding)),
-      ...keys('if-absent').map((key): Condition => ({ kind: 'absent', key })),
-      ...keys('if-present').map((key): Condition => ({ kind: 'present', key })),
-      ...pairs('if-value').map(([key, text]): Condition => ({
+      ...keys('if-absent').map((key): KeyCondition => ({ kind: 'absent', key })),
+      ...keys('if-present').map((key): KeyCondition => ({ kind: 'present', key })),
+      ...pairs('if-value').map(([key, text]): KeyCondition => ({
         kind: 'value',
         key,
         value: comparedValue(text),
       })),
-      ...pairs('if-version').map(([key, text]): Condition => ({
+      ...pairs('if-version').map(([key, text]): KeyCondition => ({
         kind: 'version',
         key,
         version: versionIn(text),
       })),
     ],
     writes: [
-      ...pairs('put').map(([key, text]): TransactionWrite => {
-        const value = argumentBytes(text, 'write binary values with the client library');
-        return { kind: 'put', key, value, ttlMs: undefined };
-      }),
+      ...values('put'),
       ...pairs('add').map(([key, text]): TransactionWrite => ({
         kind: 'add',
         key,
@@ -133,6 +148,7 @@ export function parseTransaction(flags: TransactionFlags, encoding: KeyEncoding)
         ttlMs: undefined,
       })),
       ...keys('delete').map((key): TransactionWrite => ({ kind: 'delete', key })),
+      ...values('append'),
     ],
   };
 }
@@ -160,7 +176,7 @@ function pairIn(
   throw badUsage(`--${name}: ${quoted(text)} has no "=": use ${form}`);
 }
 
-function comparisonIn(text: string, encoding: KeyEncoding): Condition {
+function comparisonIn(text: string, encoding: KeyEncoding): KeyCondition {
   const [, key = '', operator, operand = ''] =
     /^(.*?)([!<>=]?=|[<>]) *([+-]?\d+)$/s.exec(text) ?? [];
   const comparison = operator === '=' ? '==' : COMPARISONS.find((one) => one === operator);

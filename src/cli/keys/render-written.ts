@@ -30,7 +30,7 @@ export function renderTransaction(
   return document([
     `applied ${receipt(result)}`,
     ...writes.map(({ kind, key, sum }) => {
-      const verb = kind === 'delete' ? 'deleted' : 'written';
+      const verb = { delete: 'deleted', append: 'appended' }[kind] ?? 'written';
       return `  ${showKey(key, options)} ${sum === undefined ? verb : `= ${sum}`}`;
     }),
   ]);

@@ -1,8 +1,10 @@
 import type { LatencyFigures, LatencyView, NodeLatency } from '../../core/latency/latency-views.js';
+import { latencyJson } from '../../host/hot-json.js';
 import { wrapText } from '../../host/text-width.js';
 import { UNKNOWN } from '../../stdx/figures.js';
 import { namesText } from '../../stdx/wording.js';
 import { figuresOf, type Figure } from '../../wording/figure-columns.js';
+import { contendedText } from '../../wording/hot-text.js';
 import {
   backgroundText,
   headlineOf,
@@ -16,11 +18,12 @@ import { figureColumn } from '../output/figure-column.js';
 import { adviceLines, document } from '../output/lines.js';
 import { renderLongTable } from '../output/many-rows.js';
 import type { RenderOptions } from '../output/render-options.js';
-import { cleanText } from '../output/show-key.js';
+import { cleanText, showKey } from '../output/show-key.js';
 import type { Column } from '../output/table.js';
 
 /** Builds the JSON of `kv latency`, and the warnings about nodes without measurements. */
-export function latencyFacts({ viewedFrom, atMs, ...result }: LatencyView): Facts {
+export function latencyFacts(view: LatencyView): Facts {
+  const { viewedFrom, atMs, ...result } = latencyJson(view);
   const errorOf = (cause: string) => ({
     code: 'KV_UNREACHABLE',
     message: cause === 'unreachable' ? 'no response' : cause,
@@ -48,7 +51,13 @@ export function renderLatency(view: LatencyView, options: RenderOptions): string
   const table = renderLongTable(layout, view.nodes, options);
   if (!options.header) return document(table);
   const findings = view.findings.map(({ message }, at) => (at > 0 ? `also: ${message}` : message));
-  const sentences = [headlineOf(view), ...findings.map(cleanText), directText(view) ?? []]
+  const contended = contendedText(view.contendedKeys, (key) => showKey(key, options));
+  const sentences = [
+    headlineOf(view),
+    ...findings.map(cleanText),
+    ...contended,
+    directText(view) ?? [],
+  ]
     .flat()
     .flatMap((text) => (options.bounded ? wrapText(text, options.width) : text));
   const advice = adviceLines(

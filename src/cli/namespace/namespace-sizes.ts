@@ -1,5 +1,6 @@
 import type { KvClient } from '../../client/client.js';
 import { FEED_LIMITS } from '../../core/feed/feed-limits.js';
+import { partialCopiesOf } from '../../core/feed/mirror-marks.js';
 import { countIn } from '../../core/metadata/replication.js';
 import type { NamespacesView, NamespaceView } from '../../core/views/namespace-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
@@ -8,7 +9,10 @@ import { formatSize } from '../../stdx/size.js';
 import type { Warning } from '../output/envelope.js';
 
 /** A namespace with its approximate size, unless no node has counted it. */
-export type SizedNamespace = NamespaceView & Partial<NamespaceUsage>;
+export interface SizedNamespace extends NamespaceView, Partial<Omit<NamespaceUsage, 'name'>> {
+  /** Present while a mirror has left it between two moments of its source. */
+  readonly partialCopy?: { readonly markedAtMs: number } | undefined;
+}
 
 export interface SizedNamespaces extends NamespacesView {
   readonly namespaces: readonly SizedNamespace[];
@@ -17,12 +21,15 @@ export interface SizedNamespaces extends NamespacesView {
 /** Fetches the namespaces, and their sizes from the cluster's status. @throws KvError */
 export async function sizedNamespaces(client: KvClient): Promise<SizedNamespaces> {
   const view = await client.namespaces();
-  const { usage } = await client.status();
+  const { usage, nodes } = await client.status();
   const sizes = new Map(usage?.namespaces.map((one) => [one.name, one]));
-  return {
-    ...view,
-    namespaces: view.namespaces.map((one) => ({ ...one, ...sizes.get(one.name) })),
-  };
+  const partial = partialCopiesOf(nodes.map(({ report }) => report));
+  const namespaces = view.namespaces.map((one) => {
+    const markedAtMs = partial.get(one.name);
+    const partialCopy = markedAtMs === undefined ? undefined : { markedAtMs };
+    return { ...one, ...sizes.get(one.name), partialCopy };
+  });
+  return { ...view, namespaces };
 }
 
 /** Warns of a change feed whose size some node has no room for, and names the fullest such node. */

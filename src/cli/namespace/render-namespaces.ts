@@ -11,7 +11,7 @@ import { tombstonesText } from '../../core/views/usage-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatCount, UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
-import { document } from '../output/lines.js';
+import { document, timeText } from '../output/lines.js';
 import type { RenderOptions } from '../output/render-options.js';
 import { cleanText } from '../output/show-key.js';
 import { renderTable, type Column } from '../output/table.js';
@@ -19,14 +19,15 @@ import type { SizedNamespace, SizedNamespaces } from './namespace-sizes.js';
 
 /** Renders one row per namespace. */
 export function renderNamespaces({ namespaces }: SizedNamespaces, options: RenderOptions): string {
-  const notes = namespaces.flatMap((one) => {
-    const restore = unfinishedRestore(one);
-    if (restore === undefined) return [];
-    return options.paint(
-      'warn',
-      cleanText(`the restore of ${one.name} is ${restoreText(restore)}`),
-    );
-  });
+  const notes = namespaces
+    .flatMap((one) => {
+      const restore = unfinishedRestore(one);
+      return [
+        ...(restore ? [`the restore of ${one.name} is ${restoreText(restore)}`] : []),
+        ...(one.partialCopy ? [`the copy in ${one.name} is ${partialText(one.partialCopy)}`] : []),
+      ];
+    })
+    .map((text) => options.paint('warn', cleanText(text)));
   const columns = [...COLUMNS, ...(namespaces.some(hasLimits) ? LIMIT_COLUMNS : [])];
   if (namespaces.some(({ compression }) => compression !== undefined))
     columns.push({ title: 'COMPRESSION', cell: ({ compression = 'none' }) => compression });
@@ -66,7 +67,7 @@ const LIMIT_COLUMNS: readonly Column<SizedNamespace>[] = [
 
 /** Renders a namespace's properties, one per line. */
 export function renderNamespace(namespace: SizedNamespace, options: RenderOptions): string {
-  const { name, copies, defaultLevel, id, restore, tombstones } = namespace;
+  const { name, copies, defaultLevel, id, restore, tombstones, partialCopy } = namespace;
   return document([
     options.paint('bold', cleanText(name)),
     `  replication  ${replicationText(namespace)}`,
@@ -77,6 +78,7 @@ export function renderNamespace(namespace: SizedNamespace, options: RenderOption
     `  id           ${id}`,
     ...Object.values(optionLines(namespace)).filter((line) => line !== undefined),
     ...(restore === undefined ? [] : [`  restore      ${cleanText(restoreText(restore))}`]),
+    ...(partialCopy ? [`  copy         ${options.paint('warn', partialText(partialCopy))}`] : []),
     ...(namespace.keys === undefined
       ? []
       : [`  keys         ${keysText(namespace)}`, `  size         ${sizeText(namespace)}`]),
@@ -141,6 +143,10 @@ function changesText({ changesMs = 0, changesBytes, feedBytes }: SizedNamespace)
   const max = formatSize(changesBytes ?? FEED_LIMITS.sizeBytes.default);
   const used = feedBytes === undefined ? '' : `; ${formatSize(feedBytes)} in all`;
   return `${formatDuration(changesMs)}, up to ${max} on each node${used}`;
+}
+
+function partialText({ markedAtMs }: NonNullable<SizedNamespace['partialCopy']>): string {
+  return `partial: it may hold part of a transaction; its mirror last wrote at ${timeText(markedAtMs)}`;
 }
 
 function keysText({ keys }: SizedNamespace): string {

@@ -1,9 +1,11 @@
-import { badUsage, KvError, type ErrorCode } from '../../core/errors.js';
+import { badUsage, expected, KvError, type ErrorCode } from '../../core/errors.js';
+import { waitsForFinish } from '../../core/features.js';
 import { FEED_LIMITS } from '../../core/feed/feed-limits.js';
 import type { ChangesRequest, ChangesResult } from '../../core/feed/feed-messages.js';
 import { LIMITS } from '../../core/limits.js';
 import { LIMIT_PROBE_MS } from '../../core/rate-limit.js';
 import type { ScanRequest, ScanResult } from '../../core/scan/scan-messages.js';
+import { leaseRefusal, type LeaseRequest, type SnapshotLease } from '../../core/snapshot.js';
 import type { Version } from '../../core/version/version.js';
 import { formatAddress } from '../../stdx/address.js';
 import { assert } from '../../stdx/assert.js';
@@ -38,6 +40,8 @@ export interface PageSource {
   /** False in a router, which passes a rate limit's refusal to its caller. */
   readonly waitsForLimits: boolean;
   readonly isClosed: () => boolean;
+  /** The open snapshot in which the scan reads. */
+  readonly token?: string | undefined;
   /** Orders the client's later writes after a version that it has read. */
   readonly observe: (version: Version) => void;
 }
@@ -66,9 +70,40 @@ export async function fetchPage(
 ): Promise<ScanResult> {
   const send: PageCall<ScanResult>['send'] = (node, ms) => node.scan?.(request, ms);
   const { page, node } = await fetchTraced(source, { operation: 'scan', request, send }, options);
+  // An older node or router ignores the token.
+  if (request.snapshot !== undefined && page.cutMs === undefined)
+    throw waitsForFinish('a snapshot');
   source.rack?.countRead(node, valueBytesOf(page.entries));
   observeAll(source, request.namespace, page.entries);
   return page;
+}
+
+/** Like `fetchPage`, for a call on a snapshot. @throws KvError */
+export async function fetchLease(
+  source: PageSource,
+  request: LeaseRequest,
+  options: ReadOptions,
+): Promise<SnapshotLease> {
+  const refusal = leaseRefusal(request);
+  if (refusal !== undefined) throw refusal;
+  const send: PageCall<SnapshotLease>['send'] = (node, ms) => node.lease?.(request, ms);
+  const place = { ...ANYWHERE, namespace: request.namespace, tag: new Uint8Array(0), cursor: '' };
+  const { page } = await fetchWithFailover(
+    source,
+    { operation: 'scan', request: place, send },
+    options,
+  );
+  return page;
+}
+
+/** Closes a snapshot that a call has opened for itself. If that fails, its lease ends it. */
+export async function closeLease(
+  source: PageSource,
+  lease: Pick<LeaseRequest, 'namespace' | 'token'>,
+): Promise<void> {
+  if (source.isClosed()) return;
+  const request = { ...lease, action: 'close' } as const;
+  await fetchLease(source, request, { timeoutMs: LIMITS.requestMs }).catch(expected);
 }
 
 /** For each client, the nodes that hold the streams of its feeds, by the end of the next cursor. */

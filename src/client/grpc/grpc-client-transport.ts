@@ -7,6 +7,7 @@ import type { KvError } from '../../core/errors.js';
 import type { ChangesRequest, ChangesResult } from '../../core/feed/feed-messages.js';
 import type { ClientRequest, ClientResult } from '../../core/operations.js';
 import type { ScanRequest, ScanResult } from '../../core/scan/scan-messages.js';
+import type { LeaseRequest, SnapshotLease } from '../../core/snapshot.js';
 import type { LoginCalls } from '../../core/security/login-calls.js';
 import type { RoutedCaller } from '../../core/security/routed-caller.js';
 import type { SecurityCalls } from '../../core/security/security-views.js';
@@ -29,7 +30,7 @@ import { actingCaller } from './acting-caller.js';
 import { ClientChannel, type ChannelParts } from './client-channel.js';
 import { ForwardingCaller } from './forwarding-caller.js';
 import { OPERATION_CHANNEL } from './operation-channel.js';
-import { changesPage, scanPage } from './scan-call.js';
+import { changesPage, leaseCall, scanPage } from './scan-call.js';
 import { dialSecurityOf, SECURITY_OPTIONS } from './security-options.js';
 import { SessionStream, type SessionGroup } from './session-stream.js';
 import type { SystemEnv } from './system-env.js';
@@ -230,6 +231,10 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
 
   changes(request: ChangesRequest, timeoutMs: number): Promise<ChangesResult> {
     return changesPage(this.#connection, request, timeoutMs);
+  }
+
+  lease(request: LeaseRequest, timeoutMs: number): Promise<SnapshotLease> {
+    return leaseCall(this.#connection, request, timeoutMs);
   }
 
   through(node: string): AdminCalls {

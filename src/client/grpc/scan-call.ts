@@ -1,5 +1,8 @@
+import { expected } from '../../core/errors.js';
+import { waitsForFinish } from '../../core/features.js';
 import type { ChangesRequest, ChangesResult } from '../../core/feed/feed-messages.js';
 import type { ScanRequest, ScanResult } from '../../core/scan/scan-messages.js';
+import type { LeaseRequest, SnapshotLease } from '../../core/snapshot.js';
 import { KvService, type ScanResponse } from '../../generated/kv/v1/kv.js';
 import type { Connection } from '../../rpc/connection.js';
 import { ResponseParts } from '../../rpc/response-parts.js';
@@ -25,6 +28,18 @@ export async function scanPage(
     timeoutMs,
   );
   return scanFromMessage(response);
+}
+
+/** Opens, renews or closes a snapshot. @throws KvError */
+export async function leaseCall(
+  connection: Connection,
+  { action, caller, ...request }: LeaseRequest,
+  timeoutMs: number,
+): Promise<SnapshotLease> {
+  const method = { ...KvService[`${action}Snapshot`], caller };
+  return await connection.unary(method, request, timeoutMs).catch((error: unknown) => {
+    throw expected(error).reason === 'missing-method' ? waitsForFinish('a snapshot') : error;
+  });
 }
 
 /** Fetches one page of a change feed in the same way. @throws KvError */

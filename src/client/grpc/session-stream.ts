@@ -1,12 +1,16 @@
 import { KvError } from '../../core/errors.js';
+import { FEATURES, waitsForFinish } from '../../core/features.js';
 import { LIMITS } from '../../core/limits.js';
 import {
+  attemptMsOf,
   isWrite,
   transactionMs,
   type ClientRequest,
   type ClientResult,
+  needsSnapshots,
 } from '../../core/operations.js';
 import { refuseOlder } from '../../core/releases.js';
+import { unfinishedRefusal } from '../../core/transaction.js';
 import type { Clock } from '../../env/clock.js';
 import { KvService } from '../../generated/kv/v1/kv.js';
 import {
@@ -68,7 +72,7 @@ class Operation implements Awaited {
   readonly #stream: OperationOwner;
   readonly #beganMs: number;
   readonly #endMs: number;
-  /** The longest that a node may take. It is silent while it works on a large transaction. */
+  /** The longest that a node may be silent. One of 0.10.0 is, while it works on a large transaction. */
   readonly #attemptMs: number;
   readonly done: (result: ClientResult | KvError) => void;
   /** An operation in phase `over` is no longer sent. */
@@ -115,7 +119,7 @@ class Operation implements Awaited {
    * up.
    */
   remainingMs(nowMs: number): number {
-    return Math.max(1, Math.floor(Math.min(this.#endMs - nowMs, this.#attemptMs)));
+    return Math.max(1, Math.floor(Math.min(this.#endMs - nowMs, attemptMsOf(this.request))));
   }
 
   expire(): void {
@@ -160,6 +164,8 @@ export class SessionStream {
   /** When a reply last proved that the link is fast. */
   #fastMs = Number.NEGATIVE_INFINITY;
   #servesDirect = false;
+  /** The newest metadata format that the server knows. */
+  #format = 0;
   #warmAtMs: number | undefined;
   #starvedMs = Number.NEGATIVE_INFINITY;
   #pendingBytes = 0;
@@ -332,9 +338,8 @@ export class SessionStream {
 
   #write(writer: ProtoWriter, operation: Operation): void {
     if (operation.phase === 'over') return;
-    // A router may have taken the address since the operation was planned, and would run it whole.
-    if (!this.#servesDirect && operation.request.direct !== undefined) {
-      const refusal = new KvError('KV_UNREACHABLE', 'the node serves no direct operations');
+    const refusal = this.#refusalOf(operation.request);
+    if (refusal !== undefined) {
       // Report it after this frame is packed, because the callback may queue more operations.
       void Promise.resolve().then(() => {
         this.#settle([{ id: operation.id, result: refusal }]);
@@ -348,6 +353,19 @@ export class SessionStream {
     const remainingMs = operation.remainingMs(operation.sentMs);
     const { id, request } = operation;
     writeClientOp(writer, { id, request, remainingMs });
+  }
+
+  /** Returns the error for a request that this server must not get. */
+  #refusalOf(request: ClientRequest): KvError | undefined {
+    // A router may have taken the address since the operation was planned, and would run it whole.
+    if (!this.#servesDirect && request.direct !== undefined)
+      return new KvError('KV_UNREACHABLE', 'the node serves no direct operations');
+    // An older server would ignore these fields, and lock the keys or read them at another moment.
+    if (request.kind === 'snapshot' && this.#format < FEATURES.snapshots.format)
+      return needsSnapshots(request) ? waitsForFinish('a snapshot') : undefined;
+    // An older server would close the connection, which other operations share.
+    const isOlder = this.#format < FEATURES.rangesAndAppends.format;
+    return isOlder && request.kind === 'transact' ? unfinishedRefusal(request) : undefined;
   }
 
   #owner({ target }: Connection): StreamOwner {
@@ -364,8 +382,9 @@ export class SessionStream {
         const warmUpMs = Math.min(LIMITS.warmUpMs, Number(headers.get(WARM_UP_HEADER)[0]) || 0);
         this.#warmAtMs = this.#clock.monotonicMs() + warmUpMs;
         this.#routerDc = headers.get(ROUTER_HEADER)[0]?.toString() || undefined;
+        this.#format = Number(headers.get(FORMAT_HEADER)[0] ?? 0);
         const refusal =
-          refuseOlder(formatAddress(target), Number(headers.get(FORMAT_HEADER)[0] ?? 0)) ??
+          refuseOlder(formatAddress(target), this.#format) ??
           this.#admits?.(String(clusterId ?? ''));
         if (refusal !== undefined) {
           this.#link.fail(refusal);

@@ -1,6 +1,7 @@
 import { canonicalLevel } from '../../core/consistency-level.js';
 import { badUsage, KvError, type ErrorCode } from '../../core/errors.js';
 import type { ClientRequest, SnapshotRequest, TransactRequest } from '../../core/operations.js';
+import type { OptimisticCommit } from '../../core/retry/optimistic-loop.js';
 import { keyRefusal, valueRefusal } from '../../core/size-refusals.js';
 import {
   firstKeyOf,
@@ -9,7 +10,6 @@ import {
   type TransactionWrite,
 } from '../../core/transaction.js';
 import { expiresAtRefusal, ttlRefusal, type Lifetime } from '../../core/version/time-to-live.js';
-import type { Version } from '../../core/version/version.js';
 import type { Clock } from '../../env/clock.js';
 import { fromHex, utf8Encode } from '../../stdx/bytes.js';
 import type { PutOptions, TransactOptions, WithContextText } from '../options.js';
@@ -68,19 +68,24 @@ export function transactRequest(
 /** Makes a request the commit of `transaction()`. Its attempts may use other keys, so none can keep the id. */
 export function commitRequest(
   request: TransactRequest,
-  { tag, turn }: { readonly tag: Uint8Array | undefined; readonly turn: Version | undefined },
+  { turn, isOptimistic }: OptimisticCommit,
+  tag: Uint8Array | undefined,
 ): TransactRequest {
   const anchorKey = request.id === undefined ? undefined : (tag ?? utf8Encode(request.id));
   const { conditions, writes } = request;
-  return { ...request, key: firstKeyOf({ conditions, writes, anchorKey }), anchorKey, turn };
+  const key = firstKeyOf({ conditions, writes, anchorKey });
+  return { ...request, key, anchorKey, turn, isOptimistic };
 }
 
-export interface SnapshotQuery extends Pick<SnapshotRequest, 'keys' | 'turn'> {
+export interface SnapshotQuery extends Pick<
+  SnapshotRequest,
+  'keys' | 'turn' | 'token' | 'allowsFailures'
+> {
   readonly keysOnly?: boolean;
 }
 
 export function snapshotRequest(
-  { keys, turn, keysOnly = false }: SnapshotQuery,
+  { keys, turn, keysOnly = false, ...rest }: SnapshotQuery,
   options: TransactOptions,
   defaults: Defaults,
 ): SnapshotRequest {
@@ -93,6 +98,7 @@ export function snapshotRequest(
     keys,
     keysOnly,
     turn,
+    ...rest,
     level,
     trace: false,
   };

@@ -1,4 +1,6 @@
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
+import { byKey, rangeOfFilter, type KeyRange } from '../../core/range-condition.js';
+import { checkedFilter } from '../../core/scan/scan-filter.js';
 import {
   COMPARISONS,
   isCounter,
@@ -19,6 +21,7 @@ import {
   EXPIRY,
   NUMBER,
   objectWith,
+  anyObject,
   oneOf,
   TEXT,
   type BytesLike,
@@ -32,6 +35,17 @@ export type ConditionInput = { readonly key: BytesLike } & (
   | { readonly kind: 'number'; readonly comparison: Comparison; readonly operand: number | bigint }
 );
 
+/** Holds if a scan of one hash tag with these filters would return exactly `entries`. */
+export interface RangeConditionInput {
+  readonly kind: 'range';
+  readonly prefix?: BytesLike | undefined;
+  readonly tag?: BytesLike | undefined;
+  readonly from?: BytesLike | undefined;
+  readonly to?: BytesLike | undefined;
+  /** What the scan returned, in any order. With none, the range must be empty. */
+  readonly entries: readonly { readonly key: BytesLike; readonly version: Version | string }[];
+}
+
 /** When the value of a put expires. */
 export interface Expiry {
   /** Time to live, in ms from now. If unset, the namespace's setting applies. */
@@ -43,16 +57,17 @@ export interface Expiry {
   readonly expiresAtMs?: number | 'never' | undefined;
 }
 
-/** A change of one key. */
+/** A change of one key. For `append`, `key` is a prefix with a hash tag, and the commit adds a suffix. */
 export type WriteInput = { readonly key: BytesLike } & (
   | ({ readonly kind: 'put'; readonly value: BytesLike } & Expiry)
+  | ({ readonly kind: 'append'; readonly value: BytesLike } & Expiry)
   | { readonly kind: 'delete' }
   | { readonly kind: 'add'; readonly amount: number | bigint; readonly ttlMs?: number | undefined }
 );
 
 /** Conditions and writes on any keys of one namespace. */
 export interface TransactionInput {
-  readonly conditions?: readonly ConditionInput[] | undefined;
+  readonly conditions?: readonly (ConditionInput | RangeConditionInput)[] | undefined;
   readonly writes?: readonly WriteInput[] | undefined;
 }
 
@@ -81,11 +96,17 @@ const CONDITION = byKind('a condition', {
     comparison: oneOf(...COMPARISONS),
     operand: INTEGER,
   }),
+  range: objectWith(
+    'a condition',
+    { kind: TEXT, entries: arrayOf(anyObject('an entry of a scan')) },
+    { prefix: BYTES, tag: BYTES, from: BYTES, to: BYTES },
+  ),
 });
 export const ADD_EXPIRY = { ttlMs: NUMBER };
 export const PUT_EXPIRY = { ttlMs: NUMBER, expiresAtMs: EXPIRY };
 const WRITE = byKind('a write', {
   put: objectWith('a write', { ...KEYED, value: BYTES }, PUT_EXPIRY),
+  append: objectWith('a write', { ...KEYED, value: BYTES }, PUT_EXPIRY),
   delete: objectWith('a write', KEYED),
   add: objectWith('a write', { ...KEYED, amount: INTEGER }, ADD_EXPIRY),
 });
@@ -115,7 +136,28 @@ export function conditionsIn(key: Uint8Array, options: ConditionOptions): readon
   return conditions;
 }
 
-function conditionOf(input: ConditionInput): Condition {
+/** Returns the range that the filters of a scan select. @throws KvError KV_USAGE without a hash tag */
+export function rangeOf(filters: Omit<RangeConditionInput, 'kind' | 'entries'>): KeyRange {
+  const filter = checkedFilter({
+    prefix: bytesOf('prefix', filters.prefix ?? ''),
+    tag: bytesOf('tag', filters.tag ?? ''),
+    from: bytesOf('from', filters.from ?? ''),
+    to: bytesOf('to', filters.to ?? ''),
+    newerThanMs: undefined,
+    olderThanMs: undefined,
+  });
+  if (filter.tag.length > 0) return rangeOfFilter(filter);
+  throw badUsage('a range in a transaction needs a hash tag: use a prefix such as {bob}:holds:');
+}
+
+function conditionOf(input: ConditionInput | RangeConditionInput): Condition {
+  if (input.kind === 'range') {
+    const keys = input.entries.map(({ key, version }, at) => ({
+      key: bytesOf(`entries[${at}].key`, key),
+      version: versionOf(`entries[${at}].version`, version),
+    }));
+    return { kind: 'range', ...rangeOf(input), keys: keys.sort(byKey) };
+  }
   const key = bytesOf('key', input.key);
   switch (input.kind) {
     case 'absent':
@@ -140,7 +182,7 @@ export function writeOf(input: WriteInput): TransactionWrite {
   if (input.kind === 'add')
     return { kind: 'add', key, amount: integerOf('amount', input.amount), ttlMs };
   const expiresAtMs = input.expiresAtMs ?? undefined;
-  return { kind: 'put', key, value: bytesOf('value', input.value), ttlMs, expiresAtMs };
+  return { kind: input.kind, key, value: bytesOf('value', input.value), ttlMs, expiresAtMs };
 }
 
 function integerOf(name: string, given: number | bigint): bigint {

@@ -41,6 +41,7 @@ import type { OperationCall, OperationContext, OperationStats } from './operatio
 import { runOperation } from './operation.js';
 import { RetryLoop } from './retry-loop.js';
 import { StallDetector } from './stall-detector.js';
+import { TurnWaiters } from './turn-waiters.js';
 
 /** A client's counters. */
 export interface ClientStats extends OperationStats, CacheStats, DirectStats, RackStats {
@@ -79,6 +80,7 @@ export class Dispatcher {
   readonly #connections: Connections;
   readonly #hotReads: HotReads;
   readonly #hotWrites: HotWrites;
+  readonly #turns: TurnWaiters;
   readonly #versions: VersionIssuer;
   #routers: readonly ClientConnection[] | undefined;
   #operations = 0;
@@ -125,6 +127,11 @@ export class Dispatcher {
     this.context = this.#contextOf(retryLoop, routerWindow);
     this.#hotReads = new HotReads(this.context);
     this.#hotWrites = new HotWrites(this.context);
+    this.#turns = new TurnWaiters(
+      options.clock,
+      retryLoop,
+      (call) => new Promise((done) => this.send(call, done)),
+    );
   }
 
   /** Runs one operation. @throws KvError */
@@ -162,9 +169,7 @@ export class Dispatcher {
         signal: options.signal,
         isBulk: isOfBulkCall(options),
       });
-      const end = await new Promise<ClientResult | KvError>((resolve) => {
-        this.send(call, resolve);
-      });
+      const end = await this.#turns.send(call);
       addResultTexts(end);
       if (!(end instanceof KvError)) return end;
       // The error was created in the reply handler. Recapture its stack so that it shows the caller.

@@ -124,30 +124,41 @@ export async function runMany<T>(
   keys: readonly GivenKey[],
   run: (key: Uint8Array, i: number) => Promise<T>,
 ): Promise<readonly T[]> {
-  const results = new Array<T | undefined>(keys.length).fill(undefined);
-  const failures: (KeyFailure | undefined)[] = [];
+  const results = new Array<T | KvError>(keys.length);
   let next = 0;
   let lostInRow = 0;
   const work = async (): Promise<void> => {
     while (next < keys.length) {
       const i = next++;
-      const { given, bytes } = keys[i]!;
+      const { bytes } = keys[i]!;
       try {
         if (lostInRow >= AT_ONCE) throw notSent();
         results[i] = await run(bytes, i);
         lostInRow = 0;
       } catch (error) {
         if (!(error instanceof KvError)) throw error;
-        failures[i] = { key: given, error };
+        results[i] = error;
         lostInRow = error.row.retryable && error.code !== 'KV_CANCELLED' ? lostInRow + 1 : 0;
       }
     }
   };
   await Promise.all(Array.from({ length: Math.min(AT_ONCE, keys.length) }, work));
-  const [first, ...others] = failures.filter((failure) => failure !== undefined);
-  if (first !== undefined) throw new KvManyError([first, ...others], results);
+  return manyResults(keys, results);
+}
+
+/** Returns the result of each key. @throws KvManyError if any is an error */
+export function manyResults<T>(
+  keys: readonly GivenKey[],
+  ends: readonly (T | KvError)[],
+): readonly T[] {
+  const failures: KeyFailure[] = [];
+  for (const [at, error] of ends.entries())
+    if (error instanceof KvError) failures.push({ key: keys[at]!.given, error });
+  const [first, ...others] = failures;
   // Nothing failed, so every key has a result.
-  return results as readonly T[];
+  if (first === undefined) return ends as readonly T[];
+  const results = ends.map((end) => (end instanceof KvError ? undefined : end));
+  throw new KvManyError([first, ...others], results);
 }
 
 function notSent(): KvError {

@@ -2,7 +2,7 @@ import type { Fallback } from '../../core/direct.js';
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import {
-  transactionMs,
+  attemptMsOf,
   isWrite,
   payloadBytes,
   resultValueBytes,
@@ -115,7 +115,12 @@ class Operation implements Sendable, AttemptOwner, DirectOwner {
       this.#stopListening = onAbort(signal, () => {
         this.#cancel(signal);
       });
-    this.#context.window.enter(this.#place);
+    // A turn waits without loading the nodes, and its commit must not queue behind those that wait for it.
+    const { request } = this.#call;
+    const hasTurn =
+      (request.kind === 'snapshot' || request.kind === 'transact') && request.turn !== undefined;
+    if (hasTurn && this.#context.patience !== 'relay') this.begin();
+    else this.#context.window.enter(this.#place);
   }
 
   begin(): void {
@@ -337,10 +342,7 @@ class Operation implements Sendable, AttemptOwner, DirectOwner {
     const { clock, rack, stalls, window } = this.#context;
     const leftMs = this.#retry.deadlineMs - sentMs;
     // Do not let one unresponsive node use the whole timeout when another could still reply.
-    const maxMs =
-      connection.endsSilence === true
-        ? leftMs
-        : Math.min(leftMs, LIMITS.requestMs + transactionMs(request));
+    const maxMs = connection.endsSilence === true ? leftMs : Math.min(leftMs, attemptMsOf(request));
     const round = this.#round;
     const fallback = connection.servesDirect?.() === true ? this.#fallback : undefined;
     if (fallback !== undefined && fallback.lostMs > 0) this.#fallback = { ...fallback, lostMs: 0 };

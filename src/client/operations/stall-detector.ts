@@ -116,6 +116,11 @@ export class StallDetector {
     for (const attempt of attempts) {
       const { health, owner } = attempt;
       if (!health.isStalled || owner === undefined) continue;
+      const dueMs = silentSinceMsOf(attempt) + attempt.replyTime.minMs;
+      if (nowMs < dueMs) {
+        nextMs = Math.min(nextMs, dueMs);
+        continue;
+      }
       const againMs = Math.max(LIMITS.stallMinMs, (nowMs - health.stalledSinceMs) * AGAIN_SHARE);
       if (declined < DECLINED_MAX && !owner.onStall(attempt)) {
         attempt.owner = undefined;
@@ -135,9 +140,9 @@ export class StallDetector {
  * could not run for `pausedMs`, the request may not even have left, and the node gets that time back.
  */
 function checkStall(attempt: Attempt, nowMs: number, pausedMs: number): number {
-  const { connection, health, replyTime, sentMs } = attempt;
+  const { health, replyTime } = attempt;
   const { lateMs } = replyTime;
-  const silentSinceMs = Math.max(sentMs, health.lastReplyMs, connection.heardMs?.() ?? sentMs);
+  const silentSinceMs = silentSinceMsOf(attempt);
   const dueMs = silentSinceMs + lateMs;
   if (nowMs < dueMs) return dueMs;
   if (attempt.confirmMs < dueMs) {
@@ -149,13 +154,18 @@ function checkStall(attempt: Attempt, nowMs: number, pausedMs: number): number {
   return Infinity;
 }
 
+function silentSinceMsOf({ connection, health, sentMs }: Attempt): number {
+  return Math.max(sentMs, health.lastReplyMs, connection.heardMs?.() ?? sentMs);
+}
+
 /**
  * Whether the result shows a responsive node. Even a timeout reported by the node does not count: a
- * node that slow should not be tried first.
+ * node that slow should not be tried first. The exception is a wait for locks.
  */
 export function isResponsive(result: ClientResult | KvError): boolean {
   if (!(result instanceof KvError)) return true;
   if (result instanceof QueueFull) return false;
-  const { code } = result;
+  const { code, reason } = result;
+  if (reason === 'contention') return true;
   return code !== 'KV_READ_TIMEOUT' && code !== 'KV_WRITE_TIMEOUT' && code !== 'KV_UNREACHABLE';
 }

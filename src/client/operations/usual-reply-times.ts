@@ -16,6 +16,12 @@ export class ReplyTime {
   #medianMs = 0;
   #samples = 0;
   #elsewhere: ReplyTime | undefined;
+  /** No shorter silence calls for a hedge, even if another attempt has found the node stalled. */
+  readonly minMs: number;
+
+  constructor(minMs = 0) {
+    this.minMs = minMs;
+  }
 
   /** Infinity until there is a sample. */
   get medianMs(): number {
@@ -29,8 +35,11 @@ export class ReplyTime {
 
   /** How long a node may stay silent before an operation of this kind is late. */
   get lateMs(): number {
-    if (this.#samples === 0) return LIMITS.stallUnmeasuredMs;
-    return Math.min(LIMITS.requestMs, Math.max(LIMITS.stallMinMs, LATE_FACTOR * this.#medianMs));
+    if (this.#samples === 0) return Math.max(this.minMs, LIMITS.stallUnmeasuredMs);
+    return Math.min(
+      LIMITS.requestMs,
+      Math.max(this.minMs, LIMITS.stallMinMs, LATE_FACTOR * this.#medianMs),
+    );
   }
 
   /** After this long, a direct read asks a spare replica, even if the node is not silent. */
@@ -53,7 +62,7 @@ export class ReplyTime {
   }
 }
 
-type ByKind = Readonly<Record<ClientRequest['kind'] | 'large', ReplyTime>>;
+type ByKind = Readonly<Record<ClientRequest['kind'] | 'large' | 'turn', ReplyTime>>;
 
 /** Reply times by namespace, level and kind of operation, across all nodes. */
 export class UsualReplyTimes {
@@ -63,6 +72,7 @@ export class UsualReplyTimes {
   of(request: ClientRequest): ReplyTime {
     const byKind =
       this.#byNamespace.get(request.namespace)?.get(request.level) ?? this.#add(request);
+    if (request.kind === 'snapshot' && request.turn !== undefined) return byKind.turn;
     return isLarge(request) ? byKind.large : byKind[request.kind];
   }
 
@@ -77,6 +87,8 @@ export class UsualReplyTimes {
       transact: new ReplyTime(),
       snapshot: new ReplyTime(),
       large: new ReplyTime(),
+      // It waits in a line, for any length of time.
+      turn: new ReplyTime(2 * LIMITS.busyFrameMs),
     };
     this.#byNamespace.set(namespace, byLevel.set(level, byKind));
     return byKind;

@@ -6,7 +6,7 @@ import { NO_INPUT_FLAG, YES_FLAG } from '../../cli/rebalance/topology-flags.js';
 export default class JobCancel extends ClientCommand {
   static override readonly summary = 'cancel a job';
 
-  static override readonly description = `A repair, a storage job or a backup stops at once, and keeps its finished work. A plan, a rolling restart or a restore asks first. A cancelled restore keeps the keys that it has written, and its commands exit with 6. Stop the command that drives a restart before you cancel it.
+  static override readonly description = `A repair, a storage job or a backup stops at once, and keeps its finished work. A snapshot ends at once, and its readers fail. A plan, a rolling restart or a restore asks first. A cancelled restore keeps the keys that it has written, and its commands exit with 6. Stop the command that drives a restart before you cancel it.
 
 A cancelled plan leaves the ring unchanged. Leaving nodes stay in the cluster. Joining nodes must start again with an empty directory, because the records they have received may be stale by then.
 

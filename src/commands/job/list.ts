@@ -1,5 +1,11 @@
 import { ClientCommand } from '../../cli/client-command.js';
-import { listJobs, renderJobRows, withRanges, type JobListing } from '../../cli/job/job-list.js';
+import {
+  listJobs,
+  renderJobRows,
+  renderSnapshots,
+  withRanges,
+  type JobListing,
+} from '../../cli/job/job-list.js';
 import { isLoading, loadingJobs } from '../../cli/job/loading-nodes.js';
 import type { RenderOptions } from '../../cli/output/render-options.js';
 import { cleanText } from '../../cli/output/show-key.js';
@@ -13,7 +19,7 @@ export default class JobList extends ClientCommand {
   static override readonly summary = 'list all long work that has not finished';
 
   static override readonly description =
-    'Lists plans (p-12), repairs (r-7c1e), storage jobs (compact-n2, flush-n2, verify-n2), backups (by their id), rolling restarts (restart-5e1c), restores (restore-9f3a), and the cleanups that free the space of unowned ranges (cleanup-n2) and dropped namespaces (drop-n2). The other `kv job` commands take these ids. Staged changes and plans that ended recently follow the table. Other ended jobs go to standard error. With -q, only the table is printed, without the cleanups.';
+    'Lists plans (p-12), repairs (r-7c1e), storage jobs (compact-n2, flush-n2, verify-n2), backups (by their id), rolling restarts (restart-5e1c), restores (restore-9f3a), and the cleanups that free the space of unowned ranges (cleanup-n2) and dropped namespaces (drop-n2). A second table has the open snapshots, with their age and the space that they keep on all nodes. The other `kv job` commands take all these ids. Staged changes and plans that ended recently follow. Other ended jobs go to standard error. With -q, only the first table is printed, without the cleanups.';
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',
@@ -36,6 +42,7 @@ export default class JobList extends ClientCommand {
       const result = {
         jobs: loading.map(withRanges),
         cleanups: [],
+        snapshots: [],
         staged: [],
         ended: [],
         recent: [],
@@ -43,7 +50,7 @@ export default class JobList extends ClientCommand {
       await this.print({ result, text: (options) => renderJobRows(loading, [], options) });
       return;
     }
-    const { topology: view, cleanups, recent, missing, warnings } = listing;
+    const { topology: view, cleanups, snapshots, recent, missing, warnings } = listing;
     const jobs = [...listing.jobs, ...loading];
     await this.print({
       cluster: view.cluster,
@@ -51,6 +58,7 @@ export default class JobList extends ClientCommand {
       result: {
         jobs: jobs.map(withRanges),
         cleanups,
+        snapshots,
         staged: view.staged,
         ended: view.ended,
         recent,
@@ -60,7 +68,7 @@ export default class JobList extends ClientCommand {
       text: (options) =>
         this.quiet
           ? renderJobRows(jobs, missing, options)
-          : `${renderJobRows([...jobs, ...cleanups], missing, options)}${planText(view, options)}`,
+          : `${renderJobRows([...jobs, ...cleanups], missing, options)}${renderSnapshots(snapshots, options)}${planText(view, options)}`,
     });
     if (this.wantsJson) return;
     // These are notes, because scripts wait for an id to vanish from standard output.

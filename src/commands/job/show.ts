@@ -5,7 +5,7 @@ import { JOB_ARG, serveJob } from '../../cli/job/job-verbs.js';
 export default class JobShow extends ClientCommand {
   static override readonly summary = "show a job's progress and what it is waiting for";
 
-  static override readonly description = `Serves plans, repairs, storage jobs, backups, rolling restarts, restores and cleanups. In JSON, \`progress\` has the same fields for all of them.`;
+  static override readonly description = `Serves plans, repairs, storage jobs, backups, rolling restarts, restores, cleanups and snapshots. In JSON, \`progress\` has the same fields for all of them.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> p-12',

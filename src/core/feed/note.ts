@@ -12,6 +12,9 @@ export interface Note {
   readonly isDeletion: boolean;
 }
 
+/** The checksum in the note of an open append, whose key only stands in for the one that it will get. */
+export const OPEN_APPEND = 1;
+
 const HEADER = 16;
 const DELETION = 0x8000;
 

@@ -1,5 +1,6 @@
 import { byteText } from '../../stdx/byte-text.js';
 import { hashTagOf } from '../ring/token.js';
+import { HOT_LIMITS } from './hot-limits.js';
 
 /** The operations of one key or hash tag. Each is counted by the node that its client called. */
 export interface HotCount {
@@ -11,6 +12,8 @@ export interface HotCount {
   readonly writes: number;
   readonly limited: number;
   readonly load: number;
+  /** The sum of the times that calls have waited for the key's locks, on the node that has its line. */
+  readonly waitMs: number;
 }
 
 /** The counts of 10 seconds. */
@@ -52,6 +55,11 @@ export function tagIdOf(count: HotCount): string | undefined {
   return tag && countId({ ...count, isTag: true, key: tag });
 }
 
+/** Ranks a count. A key that is just contended weighs as much as one that is just listed. */
+export function weightOf({ load, waitMs }: HotCount): number {
+  return load + ((waitMs / 1000) * HOT_LIMITS.listedPerSecond) / HOT_LIMITS.contendedWaiters;
+}
+
 /** Adds up counts by key, over several seconds or nodes. */
 export class HotTally {
   operations = 0;
@@ -67,9 +75,9 @@ export class HotTally {
     for (const [id, count] of counts) this.#addCount(id, count);
   }
 
-  /** Keeps only the keys with the highest load. */
+  /** Keeps only the keys with the highest weight. */
   trim(limit: number): void {
-    const rest = [...this.counts].sort(([, a], [, b]) => b.load - a.load).slice(limit);
+    const rest = [...this.counts].sort(([, a], [, b]) => weightOf(b) - weightOf(a)).slice(limit);
     for (const [id] of rest) this.counts.delete(id);
   }
 
@@ -87,6 +95,7 @@ export class HotTally {
             writes: known.writes + count.writes,
             limited: known.limited + count.limited,
             load: known.load + count.load,
+            waitMs: known.waitMs + count.waitMs,
           },
     );
   }
@@ -95,16 +104,19 @@ export class HotTally {
 /** Tallies by the start of their period. */
 export type HotTallies = ReadonlyMap<number, HotTally>;
 
-/** Returns each key's busiest period, the latest of equals, by load with the highest first. */
+/** Returns each key's busiest period, the latest of equals, by weight with the highest first. */
 export function peaksIn(tallies: HotTallies): HotPeak[] {
   const peaks = new Map<string, HotPeak>();
   for (const [startMs, { counts }] of tallies)
     for (const [id, count] of counts) {
       const known = peaks.get(id);
-      if (known === undefined || (count.load - known.count.load || startMs - known.startMs) > 0)
+      if (
+        known === undefined ||
+        (weightOf(count) - weightOf(known.count) || startMs - known.startMs) > 0
+      )
         peaks.set(id, { startMs, count });
     }
-  return [...peaks.values()].sort((a, b) => b.count.load - a.count.load);
+  return [...peaks.values()].sort((a, b) => weightOf(b.count) - weightOf(a.count));
 }
 
 /** Groups peaks by their period, with each period's total from `tallies`. */

@@ -15,6 +15,10 @@ export const HOT_LIMITS = {
   listedPerSecond: 20,
   /** From this rate over all nodes, a key raises `KV_HOT_KEY`. */
   alertPerSecond: 2_000,
+  /** A key is contended, and listed, from this average number of waiters. */
+  contendedWaiters: 0.1,
+  /** How often a node counts its waiters while it has locks. */
+  sampleMs: 100,
   /** How far back a node remembers its busiest keys, and how many for each period. */
   historyMs: 3_600_000,
   historyKeys: 32,

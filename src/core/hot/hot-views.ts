@@ -25,6 +25,8 @@ export interface HotKeyView {
   readonly limitedPerSecond: number;
   /** Operations, each counted once more for each 16 KiB. */
   readonly loadPerSecond: number;
+  /** The calls that waited for the key's locks, on average. */
+  readonly waiters: number;
   /** The key's fraction of all operations. */
   readonly share: number;
   /** Names of the nodes that store the key now. */
@@ -44,7 +46,7 @@ export interface UncountedNode {
 export interface HotView {
   readonly viewedFrom: string;
   readonly atMs: number;
-  /** By load, highest first. */
+  /** By load and waiters, highest first. */
   readonly keys: readonly HotKeyView[];
   /** The number of nodes whose operations are included. */
   readonly nodes: number;
@@ -69,8 +71,7 @@ export function hotQueryRefusal({ sinceMs, limit }: HotQuery): KvError | undefin
   return badUsage(`the history of hot keys covers the last ${range}: choose a time in that range`);
 }
 
-/** Removes the keys of some namespaces, and keeps their rows. */
-export function hideKeys(view: HotView, isHidden: (namespace: string) => boolean): HotView {
-  const keys = view.keys.map((row) => (isHidden(row.namespace) ? { ...row, key: undefined } : row));
-  return { ...view, keys };
+/** Whether calls wait for a row's key. */
+export function isContended({ waiters }: HotKeyView): boolean {
+  return waiters >= HOT_LIMITS.contendedWaiters;
 }

@@ -1,6 +1,6 @@
 import { formatDuration } from '../../stdx/duration.js';
 import { badUsage, type KvError } from '../errors.js';
-import type { UncountedNode } from '../hot/hot-views.js';
+import type { HotKeyView, UncountedNode } from '../hot/hot-views.js';
 import { WORK_CLASSES, type WorkClass } from '../pace-limits.js';
 import type { ErrorCount, Failures } from './failures.js';
 
@@ -135,6 +135,8 @@ export interface LatencyView extends Failures {
   readonly writeP99Ms?: number | undefined;
   /** Never empty. The first is the diagnosis. */
   readonly findings: readonly LatencyFinding[];
+  /** The keys with the most waiters, each in its worst 10 seconds. */
+  readonly contendedKeys?: readonly HotKeyView[] | undefined;
   readonly nodes: readonly NodeLatency[];
   readonly uncounted: readonly UncountedNode[];
 }

@@ -14,8 +14,9 @@ export function repairRequestBytes({ body }: RepairRequest): number {
     case 'hashes':
     case 'complete':
     case 'mend':
-    case 'page':
       return body.runs.length * RUN_BYTES;
+    case 'page':
+      return body.runs.length * RUN_BYTES + sum(body.keys ?? [], (key) => key.length);
     case 'settle':
       return (
         (body.watermarks.length + (body.raise?.cutOffs.length ?? 0)) * RUN_BYTES +

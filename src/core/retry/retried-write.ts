@@ -1,9 +1,9 @@
 import type { KvError } from '../errors.js';
-import type { ClientRequest, WriteRequest } from '../operations.js';
+import type { WriteRequest } from '../operations.js';
 import type { Version } from '../version/version.js';
 
-/** Refusals that a retry stores under its id, which rules out all earlier attempts. */
-const FINAL: ReadonlySet<string> = new Set([
+/** Errors that follow from the partition's state, and are the same on every coordinator. */
+const REFUSALS: ReadonlySet<string> = new Set([
   'KV_CONDITION_FAILED',
   'KV_NOT_A_COUNTER',
   'KV_COUNTER_OVERFLOW',
@@ -23,8 +23,10 @@ export function withVersion(request: WriteRequest, version: Version): WriteReque
   return { kind: 'put', namespace, key, value, ttlMs, expiresAtMs, level, trace, version, caller };
 }
 
-/** Whether the error is a refusal that the partition has stored, so that no attempt can apply. */
-export function isStoredRefusal(request: ClientRequest, { code }: KvError): boolean {
-  if (request.kind !== 'transact' || !FINAL.has(code)) return false;
-  return request.isRetry === true || request.id !== undefined;
+/**
+ * Whether an error rules out every copy of its request, even one that is still on its way. The node
+ * says so. A node or router of 0.10.0 does not, but its refusal of a retry or of an id is final.
+ */
+export function isFinalRefusal({ isFinal, code }: KvError, isRetryOrId: boolean): boolean {
+  return isFinal ?? (isRetryOrId && REFUSALS.has(code));
 }

@@ -2,10 +2,16 @@ import { namesText } from '../../stdx/wording.js';
 import { withClause, KvError } from '../errors.js';
 import { isRejection } from '../latency/failures.js';
 import { LIMITS } from '../limits.js';
-import { isWrite, type ClientRequest } from '../operations.js';
+import { attemptMsOf, isWrite, type ClientRequest } from '../operations.js';
 import type { Stamp, Version } from '../version/version.js';
-import { isStoredRefusal, withVersion } from './retried-write.js';
-import { isLongDown, RetrySchedule, type RetryDelay, type RetryRules } from './retry-schedule.js';
+import { isFinalRefusal, withVersion } from './retried-write.js';
+import {
+  isLongDown,
+  LAST_ATTEMPT_MS,
+  RetrySchedule,
+  type RetryDelay,
+  type RetryRules,
+} from './retry-schedule.js';
 
 export interface RestampRules extends RetryRules {
   /** Returns undefined if the namespace's mode is not known. */
@@ -171,7 +177,9 @@ export class RetryState {
 
   /** Whether the reply to `sent` rules out every attempt, even one that is still running. */
   isFinal(sent: ClientRequest, error: KvError): boolean {
-    return isStoredRefusal(sent, error) && this.#leftBehind === undefined;
+    const isRetryOrId =
+      sent.kind === 'transact' && (sent.isRetry === true || sent.id !== undefined);
+    return isFinalRefusal(error, isRetryOrId) && this.#leftBehind === undefined;
   }
 
   /**
@@ -191,6 +199,8 @@ export class RetryState {
     // A router names the newer version in a timeout, if one of its own attempts got no reply.
     const newer = isWrite(this.#request) ? error.supersededBy : undefined;
     if (newer === undefined) {
+      const step = error.code === 'KV_CONTENDED' ? this.#afterLine(error, moment.nowMs) : undefined;
+      if (step !== undefined) return step;
       const delay = this.#schedule?.delayAfter(error, moment.nowMs, moment.spacingMs);
       return delay ?? { kind: 'give-up', error };
     }
@@ -221,6 +231,22 @@ export class RetryState {
       return withClause(last, DIRECT_CLAUSE, { code, outcome: 'unknown' });
     }
     return inSequence(earlier, last, { code: 'KV_WRITE_TIMEOUT', outcome: 'unknown' });
+  }
+
+  /**
+   * A line judges a call by the time of its attempt. So a call that has more time tries once more, with
+   * all of it. After that, a surplus call fails, since it would only get further from the front.
+   * Returns undefined if the usual schedule applies.
+   */
+  #afterLine(error: KvError, nowMs: number): RetryStep | undefined {
+    const request = this.#request;
+    const hasMoreTime = request.kind === 'transact' && this.timeoutMs > attemptMsOf(request);
+    if (hasMoreTime) this.#request = { ...request, waitsInLine: true };
+    // Only a further attempt can make an unknown outcome known.
+    if (!this.isAnswered) return undefined;
+    if (this.deadlineMs - nowMs < LAST_ATTEMPT_MS) return { kind: 'give-up', error };
+    if (hasMoreTime) return { kind: 'retry', delayMs: 0 };
+    return error.reason === 'surplus' ? { kind: 'give-up', error } : undefined;
   }
 
   #explainNoRestamp(error: KvError, nowMs: number): string | undefined {

@@ -1,5 +1,6 @@
 import { compareBytes, equalBytes } from '../../stdx/bytes.js';
 import { badUsage } from '../errors.js';
+import { isPartialMark } from '../feed/mirror-marks.js';
 import { LIMITS } from '../limits.js';
 import { quoteBytes } from '../quote-bytes.js';
 import { hashTagOf, partitionOf } from '../ring/token.js';
@@ -36,12 +37,16 @@ export function checkedFilter(filter: ScanFilter): ScanFilter {
   return { prefix, tag, from, to, newerThanMs, olderThanMs, reverse };
 }
 
-/** Whether a key has the prefix and the tag. Different tags can share a token. */
+/**
+ * Whether a key has the prefix and the tag. Different tags can share a token. A mirror's mark is not
+ * data, so it matches only a prefix that asks for it.
+ */
 export function matchesKey(
   { prefix, tag }: Pick<ScanFilter, 'prefix' | 'tag'>,
   key: Uint8Array,
 ): boolean {
   for (let i = 0; i < prefix.length; i++) if (key[i] !== prefix[i]) return false;
+  if (isPartialMark(key) && !isPartialMark(prefix)) return false;
   return tag.length === 0 || equalBytes(partitionOf(key), tag);
 }
 

@@ -27,8 +27,12 @@ export const SCAN_LIMITS = {
   openKeys: 256,
   /** Partitions of one page that are being written. Each takes a serial read. */
   snapshots: 32,
-  /** The most records, tombstones included, that a page reads to keep a serial partition whole. */
+  /** The most live records that a page reads to keep a serial partition whole. */
   partitionRecords: 10_000,
+  /** It gives that up after this many replies with only dead records. */
+  emptyReplies: 4,
+  /** What an omitted record counts against a page's budget. */
+  omittedShare: 1 / 4,
   /** Pages that a node coordinates at a time, and how many more may wait. */
   coordinated: { permits: 16, maxWaiting: 256 },
   /** Pages that a node reads at a time as a replica. */
@@ -56,7 +60,7 @@ export const SCAN_LIMITS = {
   restMs: 500,
 } as const;
 
-/** What a replica spends on one page. `records` includes tombstones and keys that do not match. */
+/** What a replica spends on one page. `records` includes the keys that do not match. */
 export interface PageBudget {
   readonly records: number;
   readonly bytes: number;

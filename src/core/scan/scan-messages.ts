@@ -29,6 +29,8 @@ export interface ScanRequest extends ScanFilter {
   readonly cursor: string;
   /** Without a cursor: skips the keys with a lower token. The page is paced like a later one. */
   readonly fromToken?: number | undefined;
+  /** The token of an open snapshot in which to scan. */
+  readonly snapshot?: string | undefined;
   /** Set only by a router: the client for whom it sends the request. */
   readonly caller?: RoutedCaller | undefined;
 }
@@ -59,6 +61,8 @@ export interface ScanResult {
   readonly isSnapshot?: boolean | undefined;
   /** Confirms a reverse scan. A server that does not know the option ignores it. */
   readonly reverse?: boolean | undefined;
+  /** Confirms a scan in a snapshot, for the same reason. */
+  readonly cutMs?: number | undefined;
   readonly clusterId: string;
 }
 
@@ -79,6 +83,14 @@ export interface PageRequestBody extends Pick<ScanFilter, 'prefix' | 'tag' | 're
   readonly digestRuns?: readonly SlotRun[] | undefined;
   /** The replica may stop after this many live records. */
   readonly limit: number;
+  /** The replica may omit tombstones, and values that have expired by this time. */
+  readonly liveAtMs?: number | undefined;
+  /** From an earlier reply of this replica. It omits no record that it has stored since. */
+  readonly sequence?: number | undefined;
+  /** Asks only for the records of these data keys, dead or not. They are in the scan's order. */
+  readonly keys?: readonly Uint8Array[] | undefined;
+  /** Reads in this open snapshot. `open` then lists nothing, and fails if the replica refuses a key. */
+  readonly snapshot?: { readonly id: number; readonly cutMs: number } | undefined;
 }
 
 /** A page request with the epoch at which the coordinator chose this replica. */
@@ -100,7 +112,7 @@ export interface PagedCopy {
   readonly length: number;
 }
 
-/** A replica's page. It holds every matching record before `until`, in the scan's order. */
+/** A replica's page. It holds the matching records before `until`, in the scan's order. */
 export interface PageReply {
   readonly kind: 'paged';
   readonly copies: readonly PagedCopy[];
@@ -109,4 +121,8 @@ export interface PageReply {
   readonly restMs: number;
   /** The replica's expiry watermark. */
   readonly clockMs: number;
+  /** Set if the replica has omitted dead records. None of them has a higher version. */
+  readonly omitted?: Version | undefined;
+  /** In a serial namespace: the store's last durable batch before the replica read the page. */
+  readonly sequence?: number | undefined;
 }

@@ -1,7 +1,16 @@
-import { equalBytes, utf8Decode, utf8Encode } from '../../stdx/bytes.js';
+import { compareBytes, equalBytes, utf8Decode, utf8Encode } from '../../stdx/bytes.js';
+import { appendedKey } from '../append.js';
 import { FieldReader, FieldWriter, MalformedFields } from '../fields.js';
 import type { NodeId } from '../metadata/cluster-metadata.js';
+import { afterPrefix, type KeyRange } from '../range-condition.js';
 import { compareVersions, type Version } from '../version/version.js';
+import {
+  readEntries,
+  readReceipts,
+  writeEntries,
+  writeReceipts,
+  type KeyValue,
+} from './entry-fields.js';
 import { readReceipt, writeReceipt, type Receipt } from './receipt.js';
 
 /** The unfinished transactions of one partition. Every proposal carries all of it, encoded. */
@@ -13,7 +22,7 @@ export interface LockTable {
 /** One run of a call by one coordinator. */
 export interface Attempt {
   readonly attempt: Version;
-  /** The same in all attempts of a call. In a conflict, the lower age wins. */
+  /** The same in all attempts of a call. In a conflict, the lower age wins. In a reservation, it names the turn. */
   readonly age: Version;
 }
 
@@ -32,10 +41,17 @@ export interface Intent extends Holder {
   readonly version: Version;
   /** The call's id, which the intent locks in the anchor. */
   readonly id: Uint8Array | undefined;
+  /** Set in a loan: the ids that it locks. A loan's writes only lock their keys. */
+  readonly loanIds?: readonly Uint8Array[] | undefined;
+  /** A reservation of keys that its turn will only test. */
+  readonly isShared?: boolean | undefined;
   readonly reads: readonly Uint8Array[];
+  readonly ranges?: readonly Bounds[] | undefined;
   readonly writes: readonly FinalWrite[];
   readonly report: Report;
 }
+
+export type Bounds = Pick<KeyRange, 'from' | 'to'>;
 
 /** A write whose sum and expiry are computed. A delete has no value. */
 export interface FinalWrite {
@@ -45,6 +61,8 @@ export interface FinalWrite {
   /** The expiry is a time to live from the start of the attempt, so the outcome's delay is added. */
   readonly hasTtl: boolean;
   readonly originMs: number | undefined;
+  /** The key is a prefix, which the commit's version completes. */
+  readonly isAppend?: true | undefined;
 }
 
 /** What some partitions found. A rank is a position in a transaction's conditions and then writes. */
@@ -60,6 +78,14 @@ export interface Report {
 export interface IntentName {
   readonly partition: Uint8Array;
   readonly version: Version;
+  /** Set for a loan. */
+  readonly changes?: LoanChanges | undefined;
+}
+
+/** What a batch has written in a borrowed partition. The records are encoded. */
+export interface LoanChanges {
+  readonly records: readonly KeyValue[];
+  readonly receipts: readonly Receipt[];
 }
 
 /** How an attempt ended. The decider keeps it until the intents that it names are gone. */
@@ -76,10 +102,12 @@ export interface AttemptOutcome {
 }
 
 const FORMAT = 1;
-/** The flag before a write's expiry. */
-const EXPIRY = { none: 0, fixed: 1, ttl: 2 } as const;
+/** The flags of an intent. */
+const INTENT = { hasId: 1, hasRanges: 2, isLoan: 4, isShared: 8 } as const;
+/** The flags of a write. It has at most one of the first two. */
+const WRITE = { hasExpiry: 1, hasTtl: 2, isAppend: 4 } as const;
 /** The flags of an outcome. */
-const OUTCOME = { isApplied: 1, hasDelay: 2 } as const;
+const OUTCOME = { isApplied: 1, hasDelay: 2, hasChanges: 4 } as const;
 const EMPTY: LockTable = { intents: [], outcomes: [] };
 const decoded = new WeakMap<Uint8Array, LockTable>();
 
@@ -130,21 +158,47 @@ export function isSameIntent(a: Intent, b: Intent | undefined): boolean {
 
 /** Orders attempts by who wins a conflict. Those of one call have the same age, so the earlier one wins. */
 export function compareAttempts(a: Attempt, b: Attempt): number {
-  return compareVersions(a.age, b.age) || compareVersions(a.attempt, b.attempt);
+  return compareVersions(ageOf(a), ageOf(b)) || compareVersions(a.attempt, b.attempt);
 }
 
-/** Returns the keys that a lock table's intents write, each with its intent's version. */
-export function pendingWrites(
-  bytes: Uint8Array | undefined,
-): readonly { readonly key: Uint8Array; readonly version: Version }[] {
+/** A client names its turn, so a reservation is as old as its attempt, which a node has named. */
+export function ageOf(one: Attempt | Holder): Version {
+  return 'decider' in one && one.decider === undefined ? one.attempt : one.age;
+}
+
+/** A key that an intent writes. For an append, it is the lowest that the commit can assign. */
+export interface PendingWrite {
+  readonly key: Uint8Array;
+  /** Set for an append: its key is below this one, and as long as `key`. */
+  readonly to: Uint8Array | undefined;
+  /** That of the intent. */
+  readonly version: Version;
+}
+
+/** A commit has a higher version than its intents, so it appends above an intent's own version. */
+export function pendingWriteOf(
+  { key, isAppend }: Pick<FinalWrite, 'key' | 'isAppend'>,
+  version: Version,
+): PendingWrite {
+  if (isAppend === undefined) return { key, to: undefined, version };
+  return { key: appendedKey(key, version, 0), to: afterPrefix(key), version };
+}
+
+export function pendingWrites(bytes: Uint8Array | undefined): readonly PendingWrite[] {
   return decodeLockTable(bytes).intents.flatMap(({ writes, version }) =>
-    writes.map(({ key }) => ({ key, version })),
+    writes.map((write) => pendingWriteOf(write, version)),
   );
 }
 
 /** Whether an intent writes the key, which may therefore already have another value. */
 export function isPending(bytes: Uint8Array | undefined, key: Uint8Array): boolean {
-  return bytes !== undefined && pendingWrites(bytes).some((one) => equalBytes(one.key, key));
+  return bytes !== undefined && pendingWrites(bytes).some((write) => coversKey(write, key));
+}
+
+/** Whether a pending write may be one of this key. */
+export function coversKey({ key: from, to }: PendingWrite, key: Uint8Array): boolean {
+  if (to === undefined) return equalBytes(from, key);
+  return from.length === key.length && compareBytes(from, key) <= 0 && compareBytes(key, to) < 0;
 }
 
 export function writeHolder(fields: FieldWriter, holder: Holder): FieldWriter {
@@ -165,16 +219,32 @@ export function readHolder(fields: FieldReader): Holder {
 
 function writeIntent(fields: FieldWriter, intent: Intent): FieldWriter {
   const bytes = (one: Uint8Array): FieldWriter => fields.bytes(one);
-  writeHolder(fields, intent).version(intent.version).optional(intent.id, bytes);
+  const { id, ranges, loanIds } = intent;
+  const flags =
+    (id ? INTENT.hasId : 0) +
+    (ranges ? INTENT.hasRanges : 0) +
+    (loanIds ? INTENT.isLoan : 0) +
+    (intent.isShared === true ? INTENT.isShared : 0);
+  writeHolder(fields, intent).version(intent.version).u8(flags);
+  if (id) fields.bytes(id);
+  if (ranges) fields.list(ranges, ({ from, to }) => fields.bytes(from).bytes(to));
+  if (loanIds) fields.list(loanIds, bytes);
   fields.list(intent.reads, bytes).list(intent.writes, (one) => writeFinalWrite(fields, one));
   return writeReport(fields, intent.report);
 }
 
 function readIntent(fields: FieldReader): Intent {
   const bytes = (): Uint8Array => fields.bytes();
-  return Object.assign(readHolder(fields), {
-    version: fields.version(),
-    id: fields.optional(bytes),
+  const holder = readHolder(fields);
+  const version = fields.version();
+  const flags = fields.u8();
+  const bounds = (): Bounds => ({ from: bytes(), to: bytes() });
+  return Object.assign(holder, {
+    version,
+    id: flags & INTENT.hasId ? bytes() : undefined,
+    ranges: flags & INTENT.hasRanges ? fields.list(bounds) : undefined,
+    isShared: flags & INTENT.isShared ? true : undefined,
+    loanIds: flags & INTENT.isLoan ? fields.list(bytes) : undefined,
     reads: fields.list(bytes),
     writes: fields.list(() => readFinalWrite(fields)),
     report: readReport(fields),
@@ -184,18 +254,20 @@ function readIntent(fields: FieldReader): Intent {
 function writeFinalWrite(fields: FieldWriter, write: FinalWrite): FieldWriter {
   const { key, value, expiresAtMs, hasTtl, originMs } = write;
   fields.bytes(key).optional(value, (one) => fields.bytes(one));
-  if (expiresAtMs === undefined) fields.u8(EXPIRY.none);
-  else fields.u8(hasTtl ? EXPIRY.ttl : EXPIRY.fixed).u48(expiresAtMs);
+  const flags = write.isAppend ? WRITE.isAppend : 0;
+  if (expiresAtMs === undefined) fields.u8(flags);
+  else fields.u8(flags + (hasTtl ? WRITE.hasTtl : WRITE.hasExpiry)).u48(expiresAtMs);
   return fields.optional(originMs, (ms) => fields.u48(ms));
 }
 
 function readFinalWrite(fields: FieldReader): FinalWrite {
   const key = fields.bytes();
   const value = fields.optional(() => fields.bytes());
-  const expiry = fields.u8();
-  const expiresAtMs = expiry === EXPIRY.none ? undefined : fields.u48();
+  const flags = fields.u8();
+  const expiresAtMs = flags & (WRITE.hasExpiry | WRITE.hasTtl) ? fields.u48() : undefined;
   const originMs = fields.optional(() => fields.u48());
-  return { key, value, expiresAtMs, hasTtl: expiry === EXPIRY.ttl, originMs };
+  const isAppend = flags & WRITE.isAppend ? true : undefined;
+  return { key, value, expiresAtMs, hasTtl: (flags & WRITE.hasTtl) !== 0, originMs, isAppend };
 }
 
 export function writeReport(fields: FieldWriter, report: Report): FieldWriter {
@@ -222,24 +294,39 @@ export function readIntentNames(fields: FieldReader): readonly IntentName[] {
 }
 
 export function writeOutcome(fields: FieldWriter, outcome: AttemptOutcome): FieldWriter {
-  const { attempt, version, isApplied, delayMs } = outcome;
-  const flags = (isApplied ? OUTCOME.isApplied : 0) + (delayMs > 0 ? OUTCOME.hasDelay : 0);
+  const { attempt, version, isApplied, delayMs, intents } = outcome;
+  const hasChanges = intents[0]?.changes !== undefined;
+  const flags =
+    (isApplied ? OUTCOME.isApplied : 0) +
+    (delayMs > 0 ? OUTCOME.hasDelay : 0) +
+    (hasChanges ? OUTCOME.hasChanges : 0);
   fields.version(attempt).version(version).u8(flags);
   if (delayMs > 0) fields.u48(delayMs);
   fields.optional(outcome.receipt, (one) => writeReceipt(fields.bytes(one.id), one));
-  return writeIntentNames(fields, outcome.intents);
+  writeIntentNames(fields, intents);
+  for (const { changes } of intents)
+    if (changes) writeReceipts(writeEntries(fields, changes.records), changes.receipts);
+  return fields;
 }
 
 export function readOutcome(fields: FieldReader): AttemptOutcome {
   const attempt = fields.version();
   const version = fields.version();
   const flags = fields.u8();
+  const withChanges = ({ partition, version: own }: IntentName): IntentName => ({
+    partition,
+    version: own,
+    changes: { records: readEntries(fields), receipts: readReceipts(fields) },
+  });
   return {
     attempt,
     version,
     isApplied: (flags & OUTCOME.isApplied) !== 0,
     delayMs: (flags & OUTCOME.hasDelay) === 0 ? 0 : fields.u48(),
     receipt: fields.optional(() => readReceipt(fields, fields.bytes())),
-    intents: readIntentNames(fields),
+    intents:
+      flags & OUTCOME.hasChanges
+        ? readIntentNames(fields).map(withChanges)
+        : readIntentNames(fields),
   };
 }

@@ -29,9 +29,20 @@ export function higherOf(a: Version, b: Version | undefined): Version {
   return b === undefined || isAbove(a, b) ? a : b;
 }
 
-/** The highest ballot that an acceptor has promised, accepted or committed. */
+/** The highest ballot that an acceptor has promised, accepted or committed, or the version of an amendment. */
 export function highestBallot({ head, open }: AcceptorState, promised: Version): Version {
-  return higherOf(higherOf(promised, head?.ballot), open?.ballot);
+  return higherOf(higherOf(promised, head && higherOf(head.ballot, head.version)), open?.ballot);
+}
+
+/** Returns the ballot of a decision's amendment. Writer ids are random, so no node issues it. */
+export function justAbove({ ms, logical, writerHi, writerLo }: Version): Version {
+  const next = (writerLo + 1) >>> 0;
+  return { ms, logical, writerHi: next === 0 ? writerHi + 1 : writerHi, writerLo: next };
+}
+
+/** Returns a decision's place in the chain. That is its version, except that an amendment has its ballot. */
+export function placeOf({ ballot, version }: Vote): Version {
+  return isAbove(version, ballot) ? ballot : version;
 }
 
 /**
@@ -46,7 +57,8 @@ export function predecessorOf(
   { head, open }: AcceptorState,
   { after }: Proposal,
 ): Proposal | 'lacks' | undefined {
-  if (after === undefined || !isAbove(after, head?.version)) return undefined;
+  if (after === undefined || isSame(after, head?.version)) return undefined;
+  if (!isAbove(after, head && placeOf(head))) return undefined;
   return open !== undefined && isSame(open.proposal.version, after) ? open.proposal : 'lacks';
 }
 
@@ -56,9 +68,10 @@ export function predecessorOf(
  */
 export function afterCommit(
   { head, open }: AcceptorState,
-  { ballot, version }: Vote,
+  vote: Vote,
 ): (AcceptorState & { readonly head: Vote }) | undefined {
-  if (head !== undefined && isAbove(head.version, version)) return undefined;
+  const { ballot, version } = vote;
+  if (head !== undefined && isAbove(placeOf(head), placeOf(vote))) return undefined;
   const left = open !== undefined && isAbove(open.ballot, ballot) ? open : undefined;
   const isKnown = isSame(head?.version, version);
   if (isKnown && left === open && !isAbove(ballot, open?.ballot ?? head?.ballot)) return undefined;
@@ -71,7 +84,7 @@ export function afterCommit(
 export function assertAcceptorAdvances({ head, open }: AcceptorState, next: AcceptorState): void {
   if (head !== undefined) {
     assert(
-      !isAbove(head.version, next.head?.version),
+      !isAbove(placeOf(head), next.head && placeOf(next.head)),
       'the decision of a partition never goes back',
     );
     assert(!isAbove(head.ballot, next.head?.ballot), 'a committed ballot never falls');
@@ -90,6 +103,8 @@ export interface QuorumState {
    * the watermark.
    */
   readonly version: Version | undefined;
+  /** Its place in the chain. */
+  readonly place: Version | undefined;
   /** The content of that proposal, if a replica still has it open. */
   readonly proposal: Proposal | undefined;
   /**
@@ -129,6 +144,7 @@ export function quorumStateOf(
   if (newest === undefined)
     return {
       version: undefined,
+      place: undefined,
       proposal: undefined,
       isDecided: true,
       isAgreed: true,
@@ -142,6 +158,7 @@ export function quorumStateOf(
   const proposal = openWith(states, version)?.proposal;
   return {
     version,
+    place: placeOf(newest),
     proposal,
     lockTable: (proposal ?? states[votes.indexOf(newest)])?.lockTable,
     isDecided:
@@ -156,10 +173,12 @@ export function quorumStateOf(
 /** Interprets one replica's state as if a quorum shared it. A peer that `confirms` it makes that true. */
 export function presumedStateOf(state: PartitionState): QuorumState {
   const { watermarkMs } = state;
-  const version = lastVoteOf(state, watermarkMs)?.version;
+  const vote = lastVoteOf(state, watermarkMs);
+  const version = vote?.version;
   const proposal = version && openWith([state], version)?.proposal;
   return {
     version,
+    place: vote && placeOf(vote),
     proposal,
     lockTable: version && (proposal ?? state).lockTable,
     isDecided: true,
@@ -167,6 +186,23 @@ export function presumedStateOf(state: PartitionState): QuorumState {
     after: (version?.ms ?? 0) > watermarkMs ? version : undefined,
     watermarkMs,
   };
+}
+
+/**
+ * Returns what a replica that lacks a predecessor must commit. An amendment keeps its place, and stands in
+ * for the decision that it has replaced.
+ */
+export function voteToCatchUp(
+  states: readonly (AcceptorState | undefined)[],
+  version: Version,
+): Vote {
+  const own = { ballot: version, version };
+  if (openWith(states, version) !== undefined) return own;
+  const heads = states.flatMap((state) => state?.head ?? []);
+  const head =
+    heads.find((one) => isSame(one.version, version)) ??
+    heads.find((one) => isSame(one.ballot, justAbove(version)));
+  return head === undefined ? own : { ballot: placeOf(head), version: head.version };
 }
 
 /** Returns the open proposal with this version, from the first replica that has it. */

@@ -1,30 +1,10 @@
 import type { FieldReader, FieldWriter } from '../fields.js';
-import { readReceipt, writeReceipt, type Receipt } from './receipt.js';
-import type { KeyValue, Proposal } from './serial-messages.js';
+import { readEntries, readReceipts, writeEntries, writeReceipts } from './entry-fields.js';
+import type { Proposal } from './serial-messages.js';
 
 /** The flags of a proposal. */
 const HAS_AFTER = 1;
 const HAS_LOCK_TABLE = 2;
-
-export function writeEntries(fields: FieldWriter, entries: readonly KeyValue[]): FieldWriter {
-  fields.u16(entries.length);
-  for (const { key, value } of entries) fields.bytes(key).bytes(value);
-  return fields;
-}
-
-export function readEntries(fields: FieldReader): KeyValue[] {
-  return fields.list(() => ({ key: fields.bytes(), value: fields.bytes() }));
-}
-
-export function writeReceipts(fields: FieldWriter, receipts: readonly Receipt[]): FieldWriter {
-  fields.u16(receipts.length);
-  for (const receipt of receipts) writeReceipt(fields.bytes(receipt.id), receipt);
-  return fields;
-}
-
-export function readReceipts(fields: FieldReader): Receipt[] {
-  return fields.list(() => readReceipt(fields, fields.bytes()));
-}
 
 export function writeProposal(fields: FieldWriter, proposal: Proposal): FieldWriter {
   const { version, after, receipts, records, lockTable } = proposal;

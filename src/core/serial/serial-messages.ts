@@ -3,16 +3,18 @@ import type { ClientRequest, ClientResult } from '../operations.js';
 import type { SlotRun } from '../repair/slot-map.js';
 import type { PageRequestBody, PageReply } from '../scan/scan-messages.js';
 import type { Stamp, Version } from '../version/version.js';
+import type { KeyValue } from './entry-fields.js';
 import type { Receipt } from './receipt.js';
-import { stepBytes, stepResultBytes, type Step, type StepResult } from './steps.js';
+import {
+  snapshotMessageBytes,
+  type ClocksReply,
+  type RecordsQuery,
+  type RecordsReply,
+  type SnapshotStep,
+} from './snapshot-messages.js';
+import { stepBytes, stepResultBytes, type Step, type StepOf, type StepResult } from './steps.js';
 
-export type { Receipt };
-
-/** A key and its encoded value. */
-export interface KeyValue {
-  readonly key: Uint8Array;
-  readonly value: Uint8Array;
-}
+export type { KeyValue, Receipt };
 
 /** One change in a partition's history: the results of a batch of requests. */
 export interface Proposal {
@@ -27,7 +29,7 @@ export interface Proposal {
   readonly lockTable?: Uint8Array | undefined;
 }
 
-/** A proposal's version, and a ballot under which it was proposed. */
+/** A proposal's version, and a ballot under which it was proposed. Only an amendment's version can be the higher. */
 export interface Vote {
   readonly ballot: Version;
   readonly version: Version;
@@ -47,11 +49,16 @@ export interface AcceptorState {
 }
 
 /** The keys of a partition that a scan reads: those with the prefix, and a data key in [gte, lt). */
-export interface PartitionRange extends Pick<PageRequestBody, 'gte' | 'lt' | 'reverse' | 'prefix'> {
+export interface PartitionRange extends Pick<
+  PageRequestBody,
+  'gte' | 'lt' | 'reverse' | 'prefix' | 'liveAtMs' | 'keys'
+> {
   readonly wantsValues: boolean;
+  /** With `liveAtMs`: the replica may stop after this many live records. */
+  readonly limit?: number | undefined;
 }
 
-export type PartitionPage = Pick<PageReply, 'copies' | 'until'>;
+export type PartitionPage = Pick<PageReply, 'copies' | 'until' | 'omitted'>;
 
 /** A replica's reply to `inspect` or `prepare`. */
 export interface PartitionState extends AcceptorState {
@@ -85,6 +92,12 @@ export interface OfferBasis {
 /** A decision that a replica has accepted. */
 export interface BareCommit extends Vote {
   readonly partition: Uint8Array;
+}
+
+/** Empties the lock table of the decision with this version, without a new ballot. */
+export interface Amendment {
+  readonly version: Version;
+  readonly step: StepOf<'resolve' | 'forget'>;
 }
 
 /** A Paxos request for one partition. */
@@ -122,6 +135,8 @@ type PaxosRequest =
    * This is not a transaction's step `decide`.
    */
   | ({ readonly kind: 'decide' } & OpenProposal)
+  /** Asks for a vote that the replica commits at once. */
+  | ({ readonly kind: 'amend' } & Amendment)
   /**
    * Tells a replica that a proposal is decided. `proposal` carries the content for a replica that
    * has not accepted it.
@@ -156,6 +171,8 @@ export type RangeRequest =
 export type SerialRequestBody =
   | PartitionRequest
   | RangeRequest
+  | SnapshotStep
+  | RecordsQuery
   /** Commits of several partitions, which wait for the replica's next sync. */
   | { readonly kind: 'commits'; readonly commits: readonly BareCommit[] }
   /** Asks an owner to coordinate a client's request. */
@@ -165,6 +182,8 @@ export type SerialRequestBody =
 
 export type SerialReplyBody =
   | PartitionState
+  | ClocksReply
+  | RecordsReply
   /** The request's ballot is too low: the replica takes only ballots above `ballot`. */
   | { readonly kind: 'rejected'; readonly ballot: Version }
   /** `sequence` is the store's durable sequence, which lets peers detect a rolled-back disk. */
@@ -214,6 +233,11 @@ export function proposedIn(body: SerialRequestBody): Proposal | undefined {
   return kind === 'accept' || kind === 'offer' || kind === 'decide' ? body.proposal : undefined;
 }
 
+/** Whether a request asks for a vote, which the replica syncs. */
+export function asksVote(body: SerialRequestBody): boolean {
+  return body.kind === 'amend' || proposedIn(body) !== undefined;
+}
+
 /** Whether the receiver coordinates the request, which takes several round trips. */
 export function isDelegated({ kind }: SerialRequestBody): boolean {
   return kind === 'forward' || kind === 'step';
@@ -254,7 +278,11 @@ export function requestBodyBytes(body: SerialRequestBody): number {
     case 'adopt':
       return PART_BYTES + entryBytes(body.entries);
     case 'step':
+    case 'amend':
       return stepBytes(body.step);
+    case 'snapshot':
+    case 'records':
+      return snapshotMessageBytes(body);
     case 'fetch':
     case 'forward':
       return PART_BYTES;
@@ -275,6 +303,7 @@ export function replyBodyBytes(body: SerialReplyBody): number {
     );
   }
   if (body.kind === 'stepped') return stepResultBytes(body.result);
+  if (body.kind === 'records') return snapshotMessageBytes(body);
   if (body.kind === 'decision') return proposalBytes(body.proposal);
   if (body.kind === 'open') return PART_BYTES + listBytes(body.partitions);
   if (body.kind === 'committed') return PART_BYTES + 2 * body.missed.length;
@@ -290,7 +319,9 @@ function listBytes(items: PartitionState['copies']): number {
 }
 
 function rangeBytes(range: PartitionRange | undefined): number {
-  return range === undefined ? 0 : listBytes([range.gte, range.lt, range.prefix]);
+  return range === undefined
+    ? 0
+    : listBytes([range.gte, range.lt, range.prefix, ...(range.keys ?? [])]);
 }
 
 function pageBytes(page: PartitionPage | undefined): number {

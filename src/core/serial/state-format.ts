@@ -5,7 +5,8 @@ import { FieldWriter, readFields, type FieldReader } from '../fields.js';
 import type { SlotRun } from '../repair/slot-map.js';
 import { SLOT_COUNT, SLOT_SIZE } from '../ring/token.js';
 import type { Version } from '../version/version.js';
-import { readProposal, readReceipts, writeProposal, writeReceipts } from './proposal-fields.js';
+import { readReceipts, writeReceipts } from './entry-fields.js';
+import { readProposal, writeProposal } from './proposal-fields.js';
 import { readReceipt, writeReceipt } from './receipt.js';
 import type { KeyValue, OpenProposal, Proposal, Receipt, Vote } from './serial-messages.js';
 

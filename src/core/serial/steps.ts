@@ -1,6 +1,6 @@
 import type { Hash64 } from '../../stdx/hash64.js';
 import { snapshotBytes, type PartitionSnapshot } from '../snapshot.js';
-import { transactionBytes, type Transaction } from '../transaction.js';
+import { conditionCount, transactionBytes, type Transaction } from '../transaction.js';
 import type { Version } from '../version/version.js';
 import type { Attempt, Holder, IntentName, AttemptOutcome, Report } from './lock-table.js';
 import type { Receipt } from './receipt.js';
@@ -28,12 +28,20 @@ export interface Part extends Transaction {
   readonly call: CallIdentity | undefined;
   /** The user's id, outside the anchor. A receipt from before its claim may be in any participant. */
   readonly claimedId?: Uint8Array | undefined;
-  /** The age of the reservations that the part replaces. */
+  /** The name of the reservations that the part replaces. */
   readonly turn: Version | undefined;
+  /** The caller runs again whichever condition fails, so a failure needs no lock. */
+  readonly isOptimistic?: boolean | undefined;
   /** The start of the attempt. Undefined if the coordinator's clock is unconfirmed. */
   readonly fromMs: number | undefined;
   /** A time that the decider's clock had passed in an earlier attempt, or 0. */
   readonly passedMs: number;
+}
+
+/** A part that the decider runs on a loan of its partition. */
+interface BorrowedPart {
+  readonly partition: Uint8Array;
+  readonly part: Part;
 }
 
 /** One step of a transaction in one partition. Each is safe to run twice. See TRANSACTIONS.md. */
@@ -48,14 +56,25 @@ export type Step =
     }
   /**
    * Stores an intent or a reservation. With `mayWound`, it aborts a younger attempt that blocks it.
-   * A reservation of a single partition holds nothing else, so it can wait instead.
+   * A turn's first reservation holds nothing else, so it can wait instead.
    */
-  | ({ readonly kind: 'intend'; readonly part: Part; readonly mayWound: boolean } & Holder)
+  | ({
+      readonly kind: 'intend';
+      readonly part: Part;
+      readonly mayWound: boolean;
+      /** It is declined if it would wait for a loan, or behind several intents in a line. */
+      readonly mayDecline?: boolean | undefined;
+      /** Set for a reservation that other turns may share. */
+      readonly isShared?: boolean | undefined;
+      /** Set for a loan, which locks these ids and returns their receipts. */
+      readonly loanIds?: readonly Uint8Array[] | undefined;
+    } & Holder)
   /** Ends the attempt in its decider, unless it has been aborted. */
   | ({
       readonly kind: 'decide';
       readonly part: Part;
-      /** What the other partitions found. */
+      readonly borrowed?: readonly BorrowedPart[] | undefined;
+      /** What the partitions with intents found. */
       readonly report: Report;
       /** The intents that have writes or the id. */
       readonly intents: readonly IntentName[];
@@ -83,27 +102,36 @@ export type Step =
 
 export type StepOf<K extends Step['kind']> = Extract<Step, { readonly kind: K }>;
 
+interface Amendable {
+  /** The step that removes this one's intent or outcome may amend its decision. */
+  readonly isAmendable?: boolean | undefined;
+}
+
 export type StepResult =
   | { readonly kind: 'claimed'; readonly anchor: Uint8Array }
-  | {
+  | ({
       readonly kind: 'held';
       readonly version: Version;
       readonly report: Report;
       readonly snapshot: PartitionSnapshot | undefined;
-    }
+      /** Set for a loan. */
+      readonly receipts?: readonly Receipt[] | undefined;
+    } & Amendable)
   /** The attempt has applied or was refused, as its `receipt` says. */
-  | {
+  | ({
       readonly kind: 'ended';
       readonly receipt: Receipt;
       readonly outcome: AttemptOutcome | undefined;
       readonly snapshot: PartitionSnapshot | undefined;
       /** The names of the replicas that voted. */
       readonly acks: readonly string[];
-    }
+    } & Amendable)
   /** The participant already has a receipt under the call's id. */
   | { readonly kind: 'repeated'; readonly receipt: Receipt; readonly acks: readonly string[] }
   /** `passedMs` is the expiry that ended the attempt, or 0. */
   | { readonly kind: 'aborted'; readonly passedMs: number }
+  /** The attempt cannot commit, and the next one needs other roles. `borrower` has a loan of the partition. */
+  | { readonly kind: 'declined'; readonly borrower?: Uint8Array | undefined }
   | { readonly kind: 'lockTable'; readonly lockTable: Uint8Array | undefined }
   | { readonly kind: 'done' };
 
@@ -130,10 +158,11 @@ export function stepBytes(step: Step): number {
   if (step.kind === 'claim') return FIXED_BYTES + step.anchor.length;
   if (step.kind === 'resolve') return FIXED_BYTES + outcomeBytes(step.outcome);
   if (step.kind !== 'intend' && step.kind !== 'decide') return FIXED_BYTES;
-  const { part } = step;
-  const bytes =
-    FIXED_BYTES + transactionBytes(part) + 2 * ITEM_BYTES * part.ranks.length + sizeOf(part.reads);
-  if (step.kind === 'intend') return bytes + (step.decider?.length ?? 0);
+  let bytes = partBytes(step.part);
+  if (step.kind === 'intend')
+    return bytes + (step.decider?.length ?? 0) + sizeOf(step.loanIds ?? []);
+  for (const { partition, part } of step.borrowed ?? [])
+    bytes += partition.length + partBytes(part);
   return bytes + reportBytes(step.report) + sizeOf(step.intents.map(({ partition }) => partition));
 }
 
@@ -141,8 +170,10 @@ export function stepBytes(step: Step): number {
 export function stepResultBytes(result: StepResult): number {
   let bytes = FIXED_BYTES;
   if ('anchor' in result) bytes += result.anchor.length;
+  if ('borrower' in result) bytes += result.borrower?.length ?? 0;
   if ('report' in result) bytes += reportBytes(result.report);
   if ('receipt' in result) bytes += result.receipt.result.length;
+  if ('receipts' in result) bytes += receiptsBytes(result.receipts ?? []);
   if ('lockTable' in result) bytes += result.lockTable?.length ?? 0;
   if ('outcome' in result) bytes += outcomeBytes(result.outcome);
   if ('acks' in result) bytes += FIXED_BYTES * result.acks.length;
@@ -154,8 +185,23 @@ export function stepResultBytes(result: StepResult): number {
 /** Estimates the bytes of an outcome without its fixed fields. */
 export function outcomeBytes(outcome: AttemptOutcome | undefined): number {
   if (outcome === undefined) return 0;
-  const { intents, receipt } = outcome;
-  return sizeOf(intents.map(({ partition }) => partition)) + (receipt?.result.length ?? 0);
+  let bytes = outcome.receipt?.result.length ?? 0;
+  for (const { partition, changes } of outcome.intents) {
+    bytes += ITEM_BYTES + partition.length;
+    if (changes === undefined) continue;
+    bytes += receiptsBytes(changes.receipts);
+    for (const { key, value } of changes.records) bytes += ITEM_BYTES + key.length + value.length;
+  }
+  return bytes;
+}
+
+function partBytes(part: Part): number {
+  const items = conditionCount(part.conditions) + part.writes.length;
+  return FIXED_BYTES + transactionBytes(part) + 2 * ITEM_BYTES * items + 2 * sizeOf(part.reads);
+}
+
+function receiptsBytes(receipts: readonly Receipt[]): number {
+  return receipts.reduce((sum, { id, result }) => sum + ITEM_BYTES + id.length + result.length, 0);
 }
 
 function reportBytes({ sums, refusal }: Report): number {

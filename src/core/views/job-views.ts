@@ -12,7 +12,7 @@ export const JOB_KINDS = [
 export const CLEANUP_KINDS = ['cleanup', 'drop'] as const;
 
 export type CleanupKind = (typeof CLEANUP_KINDS)[number];
-type JobKind = (typeof JOB_KINDS)[number] | CleanupKind;
+type JobKind = (typeof JOB_KINDS)[number] | CleanupKind | 'snapshot';
 
 export function isCleanup(kind: JobKind): kind is CleanupKind {
   return CLEANUP_KINDS.some((one) => one === kind);
@@ -57,13 +57,13 @@ export interface JobView {
   readonly problem: string;
 }
 
-/** Any job but a cleanup. The library's types name these kinds, so the union must not grow. */
+/** Any job but a cleanup or a snapshot. The library's types name these kinds, so the union must not grow. */
 export interface RequestedJob extends JobView {
   readonly kind: (typeof JOB_KINDS)[number];
 }
 
 export function isRequested(view: JobView): view is RequestedJob {
-  return !isCleanup(view.kind);
+  return JOB_KINDS.some((one) => one === view.kind);
 }
 
 /** The unfinished jobs that a command drives and the metadata records: restarts and restores. */

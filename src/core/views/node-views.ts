@@ -16,6 +16,7 @@ import { isRefusal, type LinkFailureView } from './link-failures.js';
 import type { LogFigures } from './log-views.js';
 import type { PinnedSpace } from './pinned-views.js';
 import type { CleanupsView } from './storage-views.js';
+import type { SnapshotView } from './snapshot-views.js';
 import type { UsageView } from './usage-views.js';
 
 /**
@@ -190,6 +191,10 @@ export interface NodeReport extends RepairReport {
   readonly redis?: RedisReport | undefined;
   /** The keys that stay locked because another range has no quorum. Absent if there are none. */
   readonly lockedKeys?: number | undefined;
+  /** Present while this node owns the marks of a mirror's partial copy. */
+  readonly partialCopies?: { readonly rows: readonly PartialCopy[] } | undefined;
+  /** Present while a snapshot is open on this node. */
+  readonly snapshots?: { readonly rows: readonly SnapshotView[] } | undefined;
   /** Present while a key that is busy on this node raises `KV_HOT_KEY`. */
   readonly hotKey?: HotKeyReport | undefined;
   /** Present while the node sees a slow replica, or misses the latency target. */
@@ -329,4 +334,11 @@ export interface ThrottledWork {
   readonly work: string;
   readonly share: number;
   readonly clients: 'served' | 'late';
+}
+
+/** A namespace that a mirror has left between two moments of its source. */
+export interface PartialCopy {
+  readonly namespace: string;
+  /** When a mirror last renewed its mark. */
+  readonly markedAtMs: number;
 }

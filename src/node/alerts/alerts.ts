@@ -32,6 +32,7 @@ import { changesText } from '../../wording/plan-text.js';
 import { lostForGoodText, recoveryText, TRUST_COPY } from '../../wording/recovery-text.js';
 import { backupAlerts, historyAlerts } from '../backup/schedule-status.js';
 import { recoveredUserAlerts } from '../changes/user-admin.js';
+import { partialCopyAlerts } from '../feed/partial-copies.js';
 import { hotKeyAlerts } from '../hot/hot-key-alerts.js';
 import type { OtherNode } from '../identity/other-clusters.js';
 import { latencyAlerts } from '../latency/slowness.js';
@@ -74,6 +75,7 @@ export function* alertsOf(
     ...latencyAlerts(reports, nodes, context.view.metadata.settings),
     ...backupAlerts(context.view.metadata, context.atMs),
     ...restoreAlerts(context.view.metadata),
+    ...partialCopyAlerts(reports, context.atMs),
     ...recoveredUserAlerts(context),
     ...invalidCertificateAlerts(nodes),
     ...securityAlerts(context.view.metadata.clusterName, securityReports(nodes), context.atMs),

@@ -1,16 +1,19 @@
-import { KvError } from '../../core/errors.js';
+import { badUsage, KvError } from '../../core/errors.js';
+import { isAvailable, waitsForFinish } from '../../core/features.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import { modeRefusal } from '../../core/mode-rules.js';
 import {
   isWrite,
+  needsSnapshots,
   payloadBytes,
   type ClientRequest,
+  type SnapshotRequest,
   type TransactRequest,
 } from '../../core/operations.js';
 import type { ClusterSettings } from '../../core/settings.js';
 import { keyRefusal, valueRefusal } from '../../core/size-refusals.js';
 import { snapshotRefusal } from '../../core/snapshot.js';
-import { transactionRefusal } from '../../core/transaction.js';
+import { transactionRefusal, unfinishedRefusal } from '../../core/transaction.js';
 import { highestOf, type HlcService } from '../../core/version/hlc.js';
 import { expiresAtRefusal, ttlRefusal, type Lifetime } from '../../core/version/time-to-live.js';
 import { formatDuration } from '../../stdx/duration.js';
@@ -64,7 +67,7 @@ export class RequestValidator {
       (request.kind === 'transact'
         ? this.#transactionRefusal(request, settings)
         : request.kind === 'snapshot'
-          ? snapshotRefusal(request.keys)
+          ? (snapshotRefusal(request.keys) ?? fieldsRefusal(request, settings))
           : keyRefusal(request.key)) ??
       (namespace === undefined ? undefined : modeRefusal(namespace, request)) ??
       this.#writeRefusal(request, settings, valueBytesMax) ??
@@ -109,7 +112,8 @@ export class RequestValidator {
     let refusal = transactionRefusal(request, settings.valueBytesMax);
     for (const write of request.writes)
       if (write.kind !== 'delete') refusal ??= this.#lifetimeRefusal(write, settings);
-    return refusal;
+    if (isAvailable(settings, 'rangesAndAppends')) return refusal;
+    return refusal ?? unfinishedRefusal(request);
   }
 
   #versionRefusal(
@@ -165,4 +169,11 @@ function expiredRefusal(request: ClientRequest, remainingMs: number): KvError | 
   if (remainingMs > 0) return undefined;
   const code = isWrite(request) ? 'KV_WRITE_TIMEOUT' : 'KV_READ_TIMEOUT';
   return new KvError(code, 'the request expired before it started; nothing was sent');
+}
+
+function fieldsRefusal(request: SnapshotRequest, settings: ClusterSettings): KvError | undefined {
+  if (!needsSnapshots(request)) return undefined;
+  if (request.turn !== undefined)
+    return badUsage('a read with a turn can have no token, and allows no failures');
+  return isAvailable(settings, 'snapshots') ? undefined : waitsForFinish('a snapshot');
 }

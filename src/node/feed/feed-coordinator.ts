@@ -118,7 +118,9 @@ export class FeedCoordinator {
     if (limited !== undefined) throw limited;
     const feed = first.namespace.feed?.id ?? 0;
     const filter = { feed, prefix: request.prefix, ...share };
-    const kept = request.continues ? this.#unpark(request.cursor) : undefined;
+    // A consumer that starts afresh from its cursor has no more use for its stream.
+    const parked = this.#unpark(request.cursor);
+    const kept = request.continues ? parked : undefined;
     const from = cursor ?? startOf(request);
     if (kept === undefined) this.#makeRoom(place);
     const stream = kept ?? new FeedStream(this.#parts, { scope: first, filter }, from);

@@ -8,7 +8,7 @@ import type {
   NotesRequestBody,
 } from '../../core/feed/feed-messages.js';
 import { feedIds } from '../../core/feed/feed-state.js';
-import { readNotes, weightOf, writeNote, type Note } from '../../core/feed/note.js';
+import { OPEN_APPEND, readNotes, weightOf, writeNote, type Note } from '../../core/feed/note.js';
 import { FieldWriter } from '../../core/fields.js';
 import type { RepairReply, RepairRequest } from '../../core/repair/repair-messages.js';
 import { isFlushMark } from '../../core/redis-databases.js';
@@ -16,6 +16,7 @@ import { matchesKey } from '../../core/scan/scan-filter.js';
 import { pendingWrites } from '../../core/serial/lock-table.js';
 import { versionOfRecord } from '../../core/version/record-codec.js';
 import { within } from '../../env/within.js';
+import { compareBytes } from '../../stdx/bytes.js';
 import { onAbort } from '../../stdx/on-abort.js';
 import type { NoteLog, NoteRules } from '../../store/api/access.js';
 import type { Recovery } from '../repair/recovery.js';
@@ -180,14 +181,20 @@ export class NoteReplica implements NoteRules {
     const notes: Note[] = [];
     for (const { address, open, lockTable } of await this.#parts.serial.unsettled()) {
       if (address.namespace !== namespace) continue;
-      const note = (key: Uint8Array, ms: number): number =>
-        notes.push({ token: address.token, key, ms, checksum: 0, isDeletion: true });
+      const note = (key: Uint8Array, ms: number, to?: Uint8Array): void => {
+        const checksum = to === undefined ? 0 : OPEN_APPEND;
+        const one = { token: address.token, key, ms, checksum, isDeletion: true };
+        // An append's key will be somewhere from `key` up to `to`, and so may have a longer prefix.
+        const isWithin =
+          to && compareBytes(key, body.prefix) < 0 && compareBytes(body.prefix, to) < 0;
+        if (matches(body, isWithin ? { ...one, key: body.prefix } : one)) notes.push(one);
+      };
       for (const { key, value } of open?.proposal.records ?? [])
         note(key, versionOfRecord(value).ms);
       for (const one of [lockTable, open?.proposal.lockTable])
-        for (const { key, version } of pendingWrites(one)) note(key, version.ms);
+        for (const { key, to, version } of pendingWrites(one)) note(key, version.ms, to);
     }
-    return encoded(notes.filter((note) => matches(body, note)));
+    return encoded(notes);
   }
 }
 

@@ -4,7 +4,7 @@ import type { FeedCursor, MemberPosition } from '../../core/feed/feed-cursor.js'
 import { FEED_LIMITS } from '../../core/feed/feed-limits.js';
 import type { NotesReply, NotesRequestBody } from '../../core/feed/feed-messages.js';
 import { mayFormQuorum } from '../../core/feed/feed-state.js';
-import { weightOf, type Note } from '../../core/feed/note.js';
+import { OPEN_APPEND, readNotes, weightOf, type Note } from '../../core/feed/note.js';
 import type {
   ClusterMetadata,
   Namespace,
@@ -51,6 +51,8 @@ export class NoteSources {
   #epoch: number;
   #roundEpoch: number | undefined;
   #isCaughtUp = false;
+  /** A round that has `met` an open append ends it, and must be `repeated` to find its note. */
+  #appends: 'none' | 'met' | 'repeated' = 'none';
 
   constructor(
     parts: NoteSourcesParts,
@@ -122,6 +124,7 @@ export class NoteSources {
   /** Only replies to later requests count towards the round, so it gives up those in flight. */
   #beginRound(): void {
     this.#roundEpoch = this.#scope.state.epoch;
+    this.#appends = 'none';
     for (const source of this.#sources.values()) source.poll = source.roundHead = undefined;
   }
 
@@ -146,6 +149,11 @@ export class NoteSources {
     const isUnread = (one: NoteSource): boolean =>
       one.isLost || (!one.isGone && (!one.hasFinishedRound || one.isRecovering));
     if (all.some(isAwaited) || this.#mayFormQuorum(all.filter(isUnread))) return;
+    if (this.#appends === 'met') {
+      this.#beginRound();
+      this.#appends = 'repeated';
+      return;
+    }
     for (const [member, source] of this.#sources) {
       source.isLost = false;
       if (source.isGone && this.#start !== 'history') this.#sources.delete(member);
@@ -279,6 +287,8 @@ export class NoteSources {
         source.add(reply, () => false);
         source.roundHead = undefined;
       } else source.add(reply, (origin) => this.#hasRead(origin));
+      const hasAppend = readNotes(reply.open).some(({ checksum }) => checksum === OPEN_APPEND);
+      if (hasAppend && this.#appends === 'none') this.#appends = 'met';
       // Only a reply after its recovery makes the member count.
       if (source.isRecovering && !reply.isRecovering) source.roundHead = undefined;
       if (source.isRecovering && !this.hasStarted)

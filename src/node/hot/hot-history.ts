@@ -13,6 +13,8 @@ import { HotSketch, type SketchWindow } from '../../core/hot/hot-sketch.js';
 import type { KeyHeat } from '../../core/hot/key-heat.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import type { Clock } from '../../env/clock.js';
+import type { TaskGroup } from '../../env/task-group.js';
+import { copyBytes } from '../../stdx/bytes.js';
 import type { MetadataService } from '../services.js';
 
 const { windowMs: WINDOW_MS, periodMs: PERIOD_MS } = HOT_LIMITS;
@@ -22,6 +24,11 @@ export interface HotHistoryParts {
   readonly metadata: Pick<MetadataService, 'current'>;
   /** Called after each window, from inside the sketch, so it must not use the history at once. */
   readonly onWindow: () => void;
+}
+
+/** A key for which calls wait now. */
+interface ContendedKey extends Pick<HotCount, 'namespace' | 'key'> {
+  readonly waiters: number;
 }
 
 /** The counts of a window or period, and its start in monotonic time. */
@@ -43,6 +50,8 @@ export class HotHistory {
   /** By their Unix time, oldest first. */
   readonly #periods = new Map<number, TimedTally>();
   #open: HotTally | undefined;
+  /** The waits of the running window. */
+  #waits = new HotTally();
   /** The namespaces when the running window began. */
   #namespaces: readonly Namespace[] = [];
 
@@ -85,6 +94,20 @@ export class HotHistory {
       .sort((a, b) => b.load - a.load);
   }
 
+  /** Counts a sample of the calls that wait for locks. It stands for `HOT_LIMITS.sampleMs`. */
+  countWaiters(keys: readonly ContendedKey[]): void {
+    this.#advance();
+    const none = { isTag: false, reads: 0, writes: 0, limited: 0, load: 0 };
+    const counts = keys.map(({ namespace, key, waiters }) => ({
+      namespace,
+      key: copyBytes(key),
+      waitMs: waiters * HOT_LIMITS.sampleMs,
+      ...none,
+    }));
+    this.#waits.add({ operations: 0, keys: counts });
+    this.#waits.trim(HOT_LIMITS.historyKeys);
+  }
+
   /** The counts of the last complete second. */
   lastSecond(): HotCount[] {
     this.#advance();
@@ -122,7 +145,8 @@ export class HotHistory {
   }
 
   #add(window: SketchWindow): void {
-    const keys = this.#countsOf(window);
+    const keys = [...this.#countsOf(window), ...this.#waits.counts.values()];
+    this.#waits = new HotTally();
     if (window.operations === 0 && keys.length === 0) return;
     const tally = new HotTally();
     tally.add({ operations: window.operations, keys });
@@ -145,7 +169,7 @@ export class HotHistory {
       const { reads, writes, limited } = heat.counts;
       const load = heat.counts.load - heat.counts.forwardedLoad;
       if (namespace === undefined || load + limited === 0) return [];
-      return [{ namespace, key: heat.bytes, isTag, reads, writes, limited, load }];
+      return [{ namespace, key: heat.bytes, isTag, reads, writes, limited, load, waitMs: 0 }];
     };
     return [
       ...keys.flatMap((heat) => countOf(heat, false)),
@@ -171,4 +195,25 @@ export class HotHistory {
     }
     return this.#open;
   }
+}
+
+/** Returns a function that starts to count waiters. It goes on until there are none, so a node without locks has no timer. */
+export function waiterSampler(
+  tasks: Pick<TaskGroup, 'after'>,
+  history: HotHistory,
+  contention: () => readonly ContendedKey[],
+): () => void {
+  let isDue = false;
+  const start = (): void => {
+    if (isDue) return;
+    isDue = true;
+    tasks.after(HOT_LIMITS.sampleMs, () => {
+      isDue = false;
+      const keys = contention();
+      if (keys.length === 0) return;
+      history.countWaiters(keys);
+      start();
+    });
+  };
+  return start;
 }

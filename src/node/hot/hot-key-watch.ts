@@ -38,8 +38,9 @@ export class HotKeyWatch {
     if (found === undefined) return undefined;
     // The checks end with the traffic.
     const isCurrent = this.#parts.clock.monotonicMs() < this.#nextMs + 2 * HOT_LIMITS.windowMs;
-    const [busiest] = this.#parts.history.select({ limit: 1, wanted: [] });
-    return isCurrent && (busiest?.keys[0]?.load ?? 0) >= found.minLoad ? found.report : undefined;
+    const [busiest] = this.#parts.history.select({ limit: HOT_LIMITS.historyKeys, wanted: [] });
+    const isBusy = busiest?.keys.some(({ load }) => load >= found.minLoad) === true;
+    return isCurrent && isBusy ? found.report : undefined;
   }
 
   /** Starts a check if one is due. It runs after the caller's code. */

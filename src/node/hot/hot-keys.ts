@@ -6,6 +6,7 @@ import {
   peaksIn,
   periodsOf,
   tagIdOf,
+  weightOf,
   type HotPeak,
   type HotTallies,
 } from '../../core/hot/hot-counts.js';
@@ -160,11 +161,12 @@ function candidatesIn(tallies: HotTallies, limit: number): HotPeak[] {
 function listedPeaks(tallies: HotTallies): HotPeak[] {
   const peaks = peaksIn(tallies);
   const minLoad = HOT_LIMITS.listedPerSecond * PERIOD_SECONDS;
-  const listed = peaks.filter(({ count }) => count.load >= minLoad);
+  const listed = peaks.filter(({ count }) => weightOf(count) >= minLoad);
   const busiestKeys = new Map<string, number>();
-  for (const { count } of listed.toReversed()) {
+  for (const { count } of listed) {
     const tagId = tagIdOf(count);
-    if (tagId !== undefined) busiestKeys.set(tagId, count.load);
+    if (tagId !== undefined)
+      busiestKeys.set(tagId, Math.max(count.load, busiestKeys.get(tagId) ?? 0));
   }
   return listed.filter(
     ({ count }) =>
@@ -186,6 +188,7 @@ function rowOf(view: ClusterView, { startMs, count }: HotPeak, tallies: HotTalli
     writesPerSecond: writes / PERIOD_SECONDS,
     limitedPerSecond: count.limited / PERIOD_SECONDS,
     loadPerSecond: count.load / PERIOD_SECONDS,
+    waiters: count.waitMs / HOT_LIMITS.periodMs,
     share: (reads + writes) / Math.max(1, tallies.get(startMs)?.operations ?? 0),
     replicas: view.ownersOf(namespace, token).write.map((nodeId) => nameOf({ view }, nodeId)),
     peakAtMs: startMs === LATEST_PERIOD ? undefined : startMs,
@@ -205,5 +208,12 @@ function registerMetrics(metrics: Metrics, history: HotHistory): void {
       help: 'Operations of the busiest key or hash tag on this coordinator in the last second.',
     },
     () => Math.max(0, ...history.lastSecond().map(({ reads, writes }) => reads + writes)),
+  );
+  metrics.gaugeFrom(
+    {
+      name: 'kv_hot_key_waiters',
+      help: "Calls that waited in this node's line for its most contended key, as an average of the last second.",
+    },
+    () => Math.max(0, ...keys().map(({ waitMs }) => waitMs / HOT_LIMITS.windowMs)),
   );
 }

@@ -42,6 +42,7 @@ export function adminFacade(parts: AdminFacadeParts): Omit<ClientFacade, 'execut
     },
     users: () => running().admin.users,
     scan: async (request, ms) => await running().scan(request, ms),
+    lease: async (request, ms) => await running().snapshots.lease(request, ms),
     changes: async (request, ms, { reader }) => await running().changes(request, ms, reader),
     security: () => running().security,
     forward: async (name, call, ms) => {

@@ -5,7 +5,7 @@ import { loadNativeChecksum } from '../../host/native-checksum.js';
 import { loadNativeSnappy } from '../../host/native-snappy.js';
 import { isIoLate } from '../../host/pending-io.js';
 import { reloadAtHangup, runDaemon, type DaemonEnd } from '../../server/process/daemon.js';
-import { tuneHeap } from '../../server/process/heap.js';
+import { countBuffersWithHeap, tuneHeap } from '../../server/process/heap.js';
 import { processLog } from '../../server/process/process-log.js';
 import type { RawSettings } from '../../server/settings/gather-settings.js';
 import { LateTableDamage } from '../../store/api/open.js';
@@ -49,6 +49,7 @@ export interface RunOptions {
  */
 export async function runNode(options: RunOptions): Promise<DaemonEnd> {
   tuneHeap();
+  countBuffersWithHeap();
   const settings = options.settings();
   const config = nodeConfig(settings);
   requireCertificate(config);

@@ -1,4 +1,5 @@
 import { expected, KvError } from '../../core/errors.js';
+import { isContended, type HotKeyView } from '../../core/hot/hot-views.js';
 import { measuredFailures } from '../../core/latency/failures.js';
 import {
   LATENCY_LIMITS,
@@ -14,6 +15,7 @@ import { settingOf } from '../../core/settings.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import { within } from '../../env/within.js';
 import { inBackground, startedInBatches } from '../../pacing/incremental.js';
+import type { HotKeys } from '../hot/hot-keys.js';
 import { joinedView } from '../joined-view.js';
 import { isLargeCluster } from '../reports/cluster-reports.js';
 import { nameOf, presentMembers } from '../reports/view-context.js';
@@ -30,6 +32,7 @@ const LATE_MS = 15_000;
 const QUERIES_AT_ONCE = 8;
 /** The worst periods to look at, each of another node. A large cluster gets only one. */
 const PEAKS_MAX = 3;
+const CONTENDED_KEYS_MAX = 3;
 
 export interface ClusterLatencyParts extends ContextParts<
   'ownId' | 'clock' | 'background' | 'peers'
@@ -37,6 +40,7 @@ export interface ClusterLatencyParts extends ContextParts<
   readonly metadata: Pick<MetadataService, 'current'>;
   readonly liveness: Pick<LivenessService, 'stateOf' | 'livenessOf'>;
   readonly measure: (windows: readonly LatencyWindow[]) => readonly MeasuredWindow[];
+  readonly hot: Pick<HotKeys, 'view'>;
 }
 
 /** Collects the measurements of all nodes, and says why the cluster is slow. */
@@ -65,7 +69,11 @@ export class ClusterLatency {
         members.map(({ name }) => name),
       );
     const targetMs = settingOf(view.metadata.settings, 'latency-target');
-    const collected = await this.#shared(members, sinceMs, sinceMs > DEFAULT_MS ? only : undefined);
+    const hasLocks = view.metadata.namespaces.some(({ mode }) => mode === 'serial');
+    const [collected, contendedKeys] = await Promise.all([
+      this.#shared(members, sinceMs, sinceMs > DEFAULT_MS ? only : undefined),
+      hasLocks ? this.#contendedKeys(sinceMs, only) : [],
+    ]);
     const findings = await inBackground(
       this.#parts,
       findingsOf(collected, { sinceMs, targetMs, only }),
@@ -84,12 +92,23 @@ export class ClusterLatency {
       writeP99Ms: evidence.writeP99Ms,
       ...measuredFailures(evidence.nodes),
       findings,
+      contendedKeys,
       nodes: shown.map(({ member, windows }) => ({
         node: member.name,
         figures: windows[0]?.figures,
       })),
       uncounted,
     };
+  }
+
+  /** A failure returns none, because the diagnosis is useful without them. */
+  async #contendedKeys(sinceMs: number, only: string | undefined): Promise<readonly HotKeyView[]> {
+    const query = { sinceMs: sinceMs > PERIOD_MS ? sinceMs : undefined };
+    const hot = await this.#parts.hot.view(query).catch(expected);
+    return (hot instanceof KvError ? [] : hot.keys)
+      .filter((row) => isContended(row) && (only === undefined || row.replicas.includes(only)))
+      .sort((a, b) => b.waiters - a.waiters)
+      .slice(0, CONTENDED_KEYS_MAX);
   }
 
   async #shared(members: readonly Member[], sinceMs: number, about?: string): Promise<Collected> {

@@ -1,7 +1,6 @@
 import { asKvError, KvError } from '../../core/errors.js';
-import { LIMITS } from '../../core/limits.js';
 import type { NamespaceMode } from '../../core/metadata/cluster-metadata.js';
-import { transactionMs, type ClientRequest, type ClientResult } from '../../core/operations.js';
+import { attemptMsOf, type ClientRequest, type ClientResult } from '../../core/operations.js';
 import { RetryBudget } from '../../core/retry/retry-budget.js';
 import type { ScanRequest, ScanResult } from '../../core/scan/scan-messages.js';
 import {
@@ -13,7 +12,7 @@ import {
 } from '../../core/security/authorize.js';
 import type { Caller } from '../../core/security/caller.js';
 import { admittedCaller } from '../../core/security/requester.js';
-import type { PartitionSnapshot } from '../../core/snapshot.js';
+import type { LeaseRequest, PartitionSnapshot, SnapshotLease } from '../../core/snapshot.js';
 import { VersionIssuer } from '../../core/version/version-issuer.js';
 import { namespaceIdIn } from '../../core/views/slow-views.js';
 import type { CallerAccess, RunningOperation } from '../../env/caller-access.js';
@@ -40,8 +39,9 @@ export interface NodeLoginsParts extends FirstNamespacesParts {
   readonly random: Random;
   /** The parts of `KvNode` that a caller uses. */
   readonly node: FirstNamespacesParts['node'] &
-    Pick<CallerAccess, 'guess' | 'scan'> &
-    Pick<LocalContext, 'execute'> & {
+    Pick<CallerAccess, 'guess' | 'isAlone' | 'scan'> & {
+      readonly snapshots: Pick<CallerAccess, 'lease'>;
+    } & Pick<LocalContext, 'execute'> & {
       readonly readiness: Pick<Readiness, 'refusesClients'>;
     };
   readonly observer?: LoginObserver | undefined;
@@ -70,7 +70,7 @@ export class NodeLogins {
       hasOneRoute: true,
       modeOf: (name) => namespaces.modeOf(name),
       execute: (request, ms, done) =>
-        node.execute(request, Math.min(ms, LIMITS.requestMs + transactionMs(request)), done),
+        node.execute(request, Math.min(ms, attemptMsOf(request)), done),
       isClosed: () => node.readiness.refusesClients() !== undefined,
       budget: new RetryBudget(),
       issue: () => versions.issue(clock.wallMs()),
@@ -148,12 +148,23 @@ class NodeAccess implements CallerAccess {
     return await node.guess?.(namespace, key);
   }
 
+  isAlone(): boolean {
+    return this.#shared.node.isAlone?.() === true;
+  }
+
   async scan(request: ScanRequest, remainingMs: number): Promise<ScanResult> {
     const { context, node, observer } = this.#shared;
     const refusal = this.#refusalOf('Scan', 'read', request.namespace);
     if (refusal !== undefined) throw refusal;
     if (request.cursor === '') observer?.scanned(this.#caller, request.namespace);
     return await retryRead(context, remainingMs, (leftMs) => node.scan(request, leftMs));
+  }
+
+  async lease(request: LeaseRequest, remainingMs: number): Promise<SnapshotLease> {
+    const { context, node } = this.#shared;
+    const refusal = this.#refusalOf('OpenSnapshot', 'read', request.namespace);
+    if (refusal !== undefined) throw refusal;
+    return await retryRead(context, remainingMs, (leftMs) => node.snapshots.lease(request, leftMs));
   }
 
   refusal(action: 'read' | 'write', namespace: string): KvError | undefined {

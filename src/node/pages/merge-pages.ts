@@ -1,6 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import { quoteBytes } from '../../core/quote-bytes.js';
-import type { PageReply, ScannedKey } from '../../core/scan/scan-messages.js';
+import type { PagedCopy, PageReply, ScannedKey } from '../../core/scan/scan-messages.js';
 import { oversizedError } from '../../core/siblings/oversized-set.js';
 import { siblingViewOf, unionOf } from '../../core/siblings/sibling-read.js';
 import { DATA_KEY_HEADER } from '../../core/version/data-key.js';
@@ -65,12 +65,15 @@ export function copiesOf(
   order: ScanOrder,
 ): readonly Copy[] {
   const count = copies.findLastIndex(({ dataKey }) => order.covers(until, dataKey)) + 1;
-  return copies.slice(0, count).map((copy) => {
-    const record = decodeHead(copy.dataKey, copy);
-    if (typeof record === 'string')
-      throw new KvError('KV_CORRUPT', 'a record was damaged on its way from a replica');
-    return { dataKey: copy.dataKey, record };
-  });
+  return copies.slice(0, count).map(decodeCopy);
+}
+
+/** @throws KvError KV_CORRUPT */
+export function decodeCopy(copy: PagedCopy): Copy {
+  const record = decodeHead(copy.dataKey, copy);
+  if (typeof record === 'string')
+    throw new KvError('KV_CORRUPT', 'a record was damaged on its way from a replica');
+  return { dataKey: copy.dataKey, record };
 }
 
 /** Merges sorted lists into one, with the winner of each key. Tombstones take part. */
@@ -93,7 +96,7 @@ function mergeTwo(left: readonly Copy[], right: readonly Copy[], { compare }: Sc
   return merged.concat(left.slice(l), right.slice(r));
 }
 
-function winnerOf(a: Copy, b: Copy): Copy {
+export function winnerOf(a: Copy, b: Copy): Copy {
   const order = compareHeads(a.record, b.record);
   if (order !== 0 && isSet(a.record) && isSet(b.record))
     return { dataKey: a.dataKey, record: unionOf(a.dataKey, [a.record, b.record]) };

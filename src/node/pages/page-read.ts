@@ -1,8 +1,9 @@
 import { KvError } from '../../core/errors.js';
 import { quoteBytes } from '../../core/quote-bytes.js';
-import { slotOf } from '../../core/ring/token.js';
 import { matchesKey } from '../../core/scan/scan-filter.js';
-import type { PagedCopy, PageRequestBody } from '../../core/scan/scan-messages.js';
+import { SCAN_LIMITS } from '../../core/scan/scan-limits.js';
+import type { PagedCopy, PageReply, PageRequestBody } from '../../core/scan/scan-messages.js';
+import { higherOf } from '../../core/serial/paxos-rules.js';
 import { recordOfSet, setOf } from '../../core/siblings/set-codec.js';
 import {
   DATA_KEY_HEADER,
@@ -12,25 +13,29 @@ import {
 } from '../../core/version/data-key.js';
 import { decodeRecord, isSetRecord } from '../../core/version/record-codec.js';
 import type { RecordHead, StoredRecord } from '../../core/version/record.js';
+import type { Version } from '../../core/version/version.js';
 import { writeU32be } from '../../stdx/bytes.js';
 import {
+  checkServed,
   dataOfSlots,
-  decodeHead,
   newerFormat,
   readCopy,
+  type ReadOutcome,
   type Store,
 } from '../../store/api/access.js';
 import { HEAD_BYTES, headOf } from '../../store/api/format.js';
 import { orderOf, upTo, type ScanOrder } from './scan-order.js';
-import { intersect, isBelow, type DataRange } from './scan-range.js';
+import { hasToken, intersect, isBelow, type DataRange } from './scan-range.js';
 
 export interface PageReadParts {
-  readonly store: Pick<Store, 'scanHeads' | 'readSystem' | 'read'>;
+  readonly store: Pick<Store, 'readSystem' | 'read' | 'readHead'> & {
+    readonly dead: Pick<Store['dead'], 'walk'>;
+  };
   /** Starts healing an unreadable record from a quorum of the other owners. */
   readonly heal: (copy: DataKey) => void;
 }
 
-interface PageTask {
+export interface PageTask {
   readonly namespace: number;
   readonly body: PageRequestBody;
   readonly budget: { readonly records: number; readonly bytes: number };
@@ -38,9 +43,7 @@ interface PageTask {
 }
 
 /** The matching records before `until`. `failure` is why this replica cannot go further. */
-export interface LocalPage {
-  readonly copies: readonly PagedCopy[];
-  readonly until: Uint8Array;
+export interface LocalPage extends Pick<PageReply, 'copies' | 'until' | 'omitted'> {
   readonly failure: KvError | undefined;
 }
 
@@ -61,6 +64,7 @@ export class PageRead {
   readonly #matches: Match[] = [];
   readonly #spent = { records: 0, live: 0, bytes: 0 };
   #until: Uint8Array;
+  #omitted: Version | undefined;
   #failure: KvError | undefined;
 
   constructor(parts: PageReadParts, task: PageTask) {
@@ -73,42 +77,73 @@ export class PageRead {
   /** @throws KvError if the store has failed or is closing */
   async run(): Promise<LocalPage> {
     const { namespace, body } = this.#task;
-    for (const run of body.runs) {
-      const range = intersect(upTo(body, this.#until), dataOfSlots(namespace, run));
-      if (isBelow(range.gte, range.lt)) await this.#walk(range);
-    }
+    if (body.keys !== undefined) await this.#lookUp(body.keys);
+    else
+      for (const run of body.runs) {
+        const range = intersect(upTo(body, this.#until), dataOfSlots(namespace, run));
+        if (isBelow(range.gte, range.lt)) await this.#walk(range);
+      }
     await this.#loadValues();
     const copies = this.#listCovered().map((match) => copyOf(match, body));
-    return { copies, until: this.#until, failure: this.#failure };
+    return { copies, until: this.#until, omitted: this.#omitted, failure: this.#failure };
   }
 
   async #walk(range: DataRange): Promise<void> {
     const { body, budget } = this.#task;
     const spent = this.#spent;
-    // The entry after the budget shows where the next page starts.
-    const limit = budget.records - spent.records + 1;
-    for await (const { key: dataKey, head } of this.#parts.store.scanHeads({ limit, ...range })) {
-      const record = decodeHead(dataKey, head);
-      if (typeof record === 'string') {
-        await this.#endAtUnreadable(dataKey, record);
-        break;
-      }
-      if (
-        spent.records >= budget.records ||
-        spent.bytes >= budget.bytes ||
-        spent.live >= body.limit
-      ) {
+    const unreadable: [Uint8Array, 'corrupt' | 'unknown-format'][] = [];
+    const newest = await this.#parts.store.dead.walk(
+      range,
+      body.liveAtMs,
+      (key, record, isDead) => {
+        if (typeof record === 'string') {
+          unreadable.push([key, record]);
+          return false;
+        }
+        if (
+          spent.records >= budget.records ||
+          spent.bytes >= budget.bytes ||
+          spent.live >= body.limit
+        ) {
+          this.#endAt(key);
+          return false;
+        }
+        spent.records += isDead ? SCAN_LIMITS.omittedShare : 1;
+        if (!isDead) this.#take(key, record);
+        return true;
+      },
+    );
+    if (newest !== undefined) this.#omitted = higherOf(newest, this.#omitted);
+    for (const [dataKey, why] of unreadable) await this.#endAtUnreadable(dataKey, why);
+  }
+
+  async #lookUp(dataKeys: readonly Uint8Array[]): Promise<void> {
+    const { deadlineMs, budget } = this.#task;
+    for (const dataKey of dataKeys) {
+      if (!this.#order.covers(this.#until, dataKey)) return;
+      if (this.#spent.bytes >= budget.bytes) {
         this.#endAt(dataKey);
-        break;
+        return;
       }
-      spent.records += 1;
-      if (!matchesKey(body, dataKey.subarray(DATA_KEY_HEADER))) continue;
-      const slot = slotOf(tokenOfData(dataKey));
-      const isDigest = body.digestRuns?.some(({ from, to }) => from <= slot && slot < to) === true;
-      this.#matches.push({ dataKey, isDigest, record });
-      spent.bytes += dataKey.length + (this.#needsValue(record) ? record.encodedBytes : HEAD_BYTES);
-      if (!record.tombstone) spent.live += 1;
+      const query = { deadlineMs, skipsCache: true, ...decodeDataKey(dataKey) };
+      const outcome = await new Promise<ReadOutcome<RecordHead>>((done) => {
+        this.#parts.store.readHead(query, done);
+      });
+      if (outcome.kind === 'corrupt') await this.#endAtUnreadable(dataKey, 'corrupt');
+      else if (outcome.kind === 'found') this.#take(dataKey, outcome.record);
+      else checkServed(outcome);
     }
+  }
+
+  #take(dataKey: Uint8Array, record: Match['record']): void {
+    const { body } = this.#task;
+    const spent = this.#spent;
+    if (!matchesKey(body, dataKey.subarray(DATA_KEY_HEADER))) return;
+    const isDigest =
+      body.digestRuns !== undefined && hasToken(body.digestRuns, tokenOfData(dataKey));
+    this.#matches.push({ dataKey, isDigest, record });
+    spent.bytes += dataKey.length + (this.#needsValue(record) ? record.encodedBytes : HEAD_BYTES);
+    if (!record.tombstone) spent.live += 1;
   }
 
   /**

@@ -1,3 +1,4 @@
+import { afterPrefix } from '../../core/range-condition.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { RING_SIZE, SLOT_SIZE, slotOf, tokenOf } from '../../core/ring/token.js';
 import type { ScanFilter } from '../../core/scan/scan-messages.js';
@@ -37,6 +38,11 @@ export function dataOfToken(namespace: number, token: number): DataRange {
   return { gte: dataBound(namespace, token), lt: dataBound(namespace, token + 1) };
 }
 
+export function hasToken(runs: readonly SlotRun[], token: number): boolean {
+  const slot = slotOf(token);
+  return runs.some(({ from, to }) => from <= slot && slot < to);
+}
+
 export function isBelow(a: Uint8Array, b: Uint8Array): boolean {
   return compareBytes(a, b) < 0;
 }
@@ -57,14 +63,6 @@ export function startOfToken(bound: Uint8Array): Uint8Array {
 /** Returns the token of a bound, or `RING_SIZE` for the end of the namespace. */
 function tokenAt(namespace: number, bound: Uint8Array): number {
   return namespaceOfData(bound) === namespace ? tokenOfData(bound) : RING_SIZE;
-}
-
-/** Returns the lowest key above all keys with the prefix, or no bytes if there is none. */
-function afterPrefix(prefix: Uint8Array): Uint8Array {
-  const last = prefix.findLastIndex((byte) => byte !== 0xff);
-  return Uint8Array.from(prefix.subarray(0, last + 1), (byte, at) =>
-    at === last ? byte + 1 : byte,
-  );
 }
 
 /** Returns the slots that a non-empty range touches. */

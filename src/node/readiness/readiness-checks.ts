@@ -42,11 +42,25 @@ export function missingPeers(
   const present = members.filter(({ state }) => state !== 'removed');
   const dc = present.find((one) => one.name === name)?.dc;
   const local = present.filter((one) => one.dc === dc);
-  const up = local.filter(({ nodeId }) => liveness.stateOf(nodeId) === 'up');
-  // The nodes of one machine reach each other even when it is cut off.
-  const [what, reached, all] = sharesHosts(local)
-    ? ['hosts', hostsOf(up).length, hostsOf(local).length]
-    : ['nodes', up.length, local.length];
+  const { what, reached, all } = reachOf(local, liveness);
   if (2 * reached >= all) return undefined;
   return `the node reaches only ${reached} of the ${all} ${what} in ${dc ?? ''}, counting itself`;
+}
+
+/** Whether the node reaches none of the other machines, so that no range has a quorum here. */
+export function isAlone(
+  { members }: ClusterMetadata,
+  liveness: Pick<LivenessService, 'stateOf'>,
+): boolean {
+  const present = members.filter(({ state }) => state !== 'removed');
+  const { reached, all } = reachOf(present, liveness);
+  return reached <= 1 && all > 1;
+}
+
+function reachOf(nodes: ClusterMetadata['members'], liveness: Pick<LivenessService, 'stateOf'>) {
+  const up = nodes.filter(({ nodeId }) => liveness.stateOf(nodeId) === 'up');
+  // The nodes of one machine reach each other even when it is cut off.
+  return sharesHosts(nodes)
+    ? { what: 'hosts', reached: hostsOf(up).length, all: hostsOf(nodes).length }
+    : { what: 'nodes', reached: up.length, all: nodes.length };
 }

@@ -14,7 +14,7 @@ import { refuseRetired } from '../../core/metadata/member-changes.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import { forgottenAgeAt, graceAgeAt } from '../../core/repair/forgotten-age.js';
 import { tokenOf } from '../../core/ring/token.js';
-import { proposedIn, type SerialRequest } from '../../core/serial/serial-messages.js';
+import { asksVote, type SerialRequest } from '../../core/serial/serial-messages.js';
 import { highestOf, type HlcService } from '../../core/version/hlc.js';
 import { digestOf, versionOfRecord, isSetRecord } from '../../core/version/record-codec.js';
 import type { RecordHead, StoredRecord } from '../../core/version/record.js';
@@ -165,7 +165,7 @@ export class Replica implements ReplicaService {
   #serveSerial(request: SerialRequest, deadlineMs: number, done: Done): void {
     const { serial } = this.#parts;
     if (request.key.length > 0) this.#served += 1;
-    if (proposedIn(request.body) !== undefined) this.#countWrite(0);
+    if (asksVote(request.body)) this.#countWrite(0);
     if (serial !== undefined) serial(request, deadlineMs, (reply) => done(reply));
     else done(failure(new KvError('KV_WRONG_MODE', 'this replica serves no serial namespaces')));
   }

@@ -1,7 +1,11 @@
 import { KvError, type ReplicaReport } from '../../core/errors.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import { endOf, isLasting } from '../../core/snapshot.js';
 import { countOf } from '../../stdx/wording.js';
 import { isAlive, reportLiveness, type ReplicaLiveness } from './replica-outcome.js';
 import type { OwnerSet } from './replica-plan.js';
+import type { ReplicaPlan } from './replica-plan.js';
+import type { ReplicaRouter } from './replica-router.js';
 import type { QuorumGroup, Requirement } from './requirement.js';
 
 export type OperationKind = 'read' | 'write';
@@ -39,6 +43,54 @@ export function unavailable(
     replicas: members.map(reportLiveness),
     hints: ['kv status'],
   });
+}
+
+/** The causes that keep their code, because the advice for them differs. */
+const DISTINCT_CAUSES = [
+  'KV_CORRUPT',
+  'KV_OVERLOADED',
+  'KV_READ_TIMEOUT',
+  'KV_EPOCH_CHANGED',
+] as const;
+
+interface FailedReplicas {
+  /** Such as `scan`. */
+  readonly what: string;
+  readonly router: Pick<ReplicaRouter, 'nameOf' | 'livenessOf'>;
+  readonly failed: ReadonlyMap<NodeId, KvError>;
+}
+
+/** Builds the error for a group whose replicas are alive, but have failed. */
+export function tooFewReplies(
+  { what, router, failed }: FailedReplicas,
+  plan: ReplicaPlan,
+  group: QuorumGroup,
+): KvError {
+  const nodes = group.members.map((member) => plan.replicas[member]!.nodeId);
+  const errors = nodes.flatMap((nodeId) => failed.get(nodeId) ?? []);
+  const passing = errors.filter((error) => !isLasting(error));
+  const isOver = nodes.length - (errors.length - passing.length) < group.needed;
+  const code = isOver
+    ? undefined
+    : DISTINCT_CAUSES.find(
+        (one) => passing.length > 0 && passing.every((error) => error.code === one),
+      );
+  const message = `the ${what} needs ${describeNeed(group)} (${describeFailures(router, nodes, failed)})`;
+  return (
+    (isOver ? endOf(errors) : undefined) ??
+    new KvError(code ?? 'KV_UNAVAILABLE', message, { hints: ['kv status'] })
+  );
+}
+
+/** Lists each node with its error or its liveness: `n1: up; n2: no reply in time`. */
+export function describeFailures(
+  router: FailedReplicas['router'],
+  nodes: readonly NodeId[],
+  failed: FailedReplicas['failed'],
+): string {
+  const stateOf = (nodeId: NodeId): string =>
+    failed.get(nodeId)?.message ?? router.livenessOf(nodeId).state;
+  return nodes.map((nodeId) => `${router.nameOf(nodeId)}: ${stateOf(nodeId)}`).join('; ');
 }
 
 /**

@@ -1,3 +1,4 @@
+import { isAvailable } from '../../core/features.js';
 import type { DataReply } from '../../core/messages.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { HlcService } from '../../core/version/hlc.js';
@@ -41,6 +42,14 @@ export interface OperationContext {
   readonly plans: () => ReplicaPlanCache | undefined;
   /** Starts healing a corrupt record in the background. */
   readonly reportCorrupt: (copy: CorruptCopy) => void;
+}
+
+/** Whether every node knows a feature. */
+export function hasFeature(
+  { metadata }: Pick<OperationContext, 'metadata'>,
+  feature: Parameters<typeof isAvailable>[1],
+): boolean {
+  return isAvailable(metadata.current()?.metadata.settings ?? {}, feature);
 }
 
 /** A reply and its monotonic arrival time. */

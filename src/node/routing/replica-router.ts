@@ -1,7 +1,7 @@
 import { LIMITS } from '../../core/limits.js';
 import type { DataReply, DataRequest } from '../../core/messages.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
-import { isDelegated, proposedIn } from '../../core/serial/serial-messages.js';
+import { asksVote, isDelegated } from '../../core/serial/serial-messages.js';
 import { oversizedReply } from '../../core/siblings/oversized-set.js';
 import type { HlcService } from '../../core/version/hlc.js';
 import { mapped } from '../../stdx/filled.js';
@@ -51,6 +51,9 @@ const PENALTY_MS = {
 
 /** The penalty for each place that a peer is behind in its turn. */
 const TURN_MS = 0.5;
+
+/** The time of a query for more keys says little about one read. */
+const TIMED_KEYS = 8;
 
 /** Each unanswered read of a peer can add a millisecond, up to this many. */
 const MAX_PENDING_READS = 500;
@@ -252,9 +255,8 @@ function kindOf(request: DataRequest): RequestKind | undefined {
     case 'serial': {
       const { kind } = request.body;
       if (kind === 'inspect' || kind === 'prepare') return 'read';
-      return isDelegated(request.body) || proposedIn(request.body) !== undefined
-        ? 'write'
-        : undefined;
+      if (kind === 'records') return request.body.keys.length <= TIMED_KEYS ? 'read' : undefined;
+      return isDelegated(request.body) || asksVote(request.body) ? 'write' : undefined;
     }
   }
 }

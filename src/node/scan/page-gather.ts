@@ -2,21 +2,24 @@ import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { RepairReply } from '../../core/repair/repair-messages.js';
+import type { SlotRun } from '../../core/repair/slot-map.js';
 import { SLOT_SIZE } from '../../core/ring/token.js';
 import { SCAN_LIMITS } from '../../core/scan/scan-limits.js';
 import type { PageReply, PageRequest, PageRequestBody } from '../../core/scan/scan-messages.js';
+import { tokenOfData } from '../../core/version/data-key.js';
 import { within } from '../../env/within.js';
 import { assert } from '../../stdx/assert.js';
 import { dataBound } from '../../store/api/access.js';
 import type { Page } from '../pages/merge-pages.js';
-import { isBelow, lower, slotsOf, startOfToken } from '../pages/scan-range.js';
+import { hasToken, isBelow, lower, slotsOf, startOfToken } from '../pages/scan-range.js';
+import { withShadows } from '../pages/shadows.js';
 import type { RepairReplica } from '../repair/repair-replica.js';
 import type { OperationContext } from '../routing/operation-context.js';
 import type { ReplicaPlanCache } from '../routing/replica-plan-cache.js';
 import type { SerialCoordinator } from '../serial/serial-coordinator.js';
 import type { PeerDirectory } from '../services.js';
 import { planPage, type PagePlan } from './page-plan.js';
-import { readPage, type AskReplicas, type PageQuery } from './read-page.js';
+import { readPage, readPageAtCut, type AskReplicas, type PageQuery } from './read-page.js';
 import { SerialPage } from './serial-page.js';
 import { WideRead } from './wide-read.js';
 
@@ -36,6 +39,8 @@ interface GatherTask {
   readonly wideLt: Uint8Array;
   /** Counts the wide reads of all scans on this node, which are limited together. */
   readonly wideReads: { running: number };
+  /** The nodes that take no part in the page's snapshot. */
+  readonly absent?: ReadonlyMap<NodeId, KvError> | undefined;
   readonly deadlineMs: number;
 }
 
@@ -47,14 +52,17 @@ interface Round extends PagePlan {
 export class PageGather {
   readonly #parts: PageGatherParts;
   readonly #task: GatherTask;
-  readonly #failed = new Map<NodeId, KvError>();
+  #failed: Map<NodeId, KvError>;
   /** The requests without a reply. */
   readonly #pending = new Set<{ readonly nodeId: NodeId; readonly sentMs: number }>();
+  /** The lowest sequence that each replica of a serial namespace has reported. */
+  readonly #sequences = new Map<NodeId, number>();
   #hasPeerReply = false;
 
   constructor(parts: PageGatherParts, task: GatherTask) {
     this.#parts = parts;
     this.#task = task;
+    this.#failed = new Map(task.absent);
   }
 
   /** @throws KvError */
@@ -69,7 +77,7 @@ export class PageGather {
         gathered = await this.#widen(round, gathered);
       if (this.#placement().plans.view.metadata.placementEpoch > round.epoch) {
         replans += 1;
-        this.#failed.clear();
+        this.#failed = new Map(this.#task.absent);
       } else if (gathered !== undefined) return gathered;
     }
     throw new KvError('KV_EPOCH_CHANGED', 'the placement kept changing during the scan; retry');
@@ -205,6 +213,7 @@ export class PageGather {
   async #read(body: PageQuery, query: AskReplicas): Promise<Page | undefined> {
     const { namespace, deadlineMs } = this.#task;
     if (namespace.mode !== 'serial') return await readPage(query, body);
+    if (body.snapshot !== undefined) return await readPageAtCut(query, body);
     const spareMs = this.#remainingMs() / 2;
     const parts = {
       namespace: namespace.id,
@@ -224,14 +233,21 @@ export class PageGather {
     const { id: namespace, defaultLevel } = this.#task.namespace;
     // Operators read at `all` to check and heal records, so that level must see every value.
     const takesDigests = allowsDigests && (this.#task.level || defaultLevel) !== 'all';
-    const replies = await Promise.all(
-      [...runs].map(([nodeId, own]) => {
-        const digests = takesDigests ? digestRuns.get(nodeId) : undefined;
-        const body = { runs: own, digestRuns: digests, ...query };
-        return this.#call(nodeId, { epoch, namespace, body });
-      }),
-    );
-    return replies.every((reply) => reply !== undefined) ? replies : undefined;
+    const runsOf = (nodeId: NodeId): readonly SlotRun[] => runs.get(nodeId) ?? [];
+    const ask = (nodeId: NodeId, keys?: readonly Uint8Array[]): Promise<PageReply | undefined> => {
+      const digests = takesDigests ? digestRuns.get(nodeId) : undefined;
+      const body = { runs: runsOf(nodeId), digestRuns: digests, keys, ...query };
+      return this.#call(nodeId, { epoch, namespace, body });
+    };
+    const nodes = [...runs.keys()];
+    const replies = await Promise.all(nodes.map((nodeId) => ask(nodeId)));
+    if (!replies.every((reply) => reply !== undefined)) return undefined;
+    const completed = await withShadows(new Map(nodes.map((id, at) => [id, replies[at]!])), {
+      range: query,
+      replicasOf: (key) => nodes.filter((id) => hasToken(runsOf(id), tokenOfData(key))),
+      lookUp: ask,
+    });
+    return completed && [...completed.values()];
   }
 
   /**
@@ -240,10 +256,11 @@ export class PageGather {
    */
   async #call(
     nodeId: NodeId,
-    request: PageRequest,
+    { body, ...asked }: PageRequest,
     timeoutMs = this.#remainingMs() / 2,
   ): Promise<PageReply | undefined> {
     const { clock, router } = this.#parts.context;
+    const request = { ...asked, body: { ...body, sequence: this.#sequences.get(nodeId) } };
     const requested = { nodeId, sentMs: clock.monotonicMs() };
     this.#pending.add(requested);
     try {
@@ -252,6 +269,11 @@ export class PageGather {
       if (reply.kind !== 'paged')
         throw new KvError('KV_INTERNAL', `unexpected reply: ${reply.kind}`);
       router.monitor.recordPage(nodeId, clock.monotonicMs() - requested.sentMs);
+      if (
+        reply.sequence !== undefined &&
+        reply.sequence < (this.#sequences.get(nodeId) ?? Infinity)
+      )
+        this.#sequences.set(nodeId, reply.sequence);
       this.#hasPeerReply ||= nodeId !== router.ownId;
       return reply;
     } catch (error) {

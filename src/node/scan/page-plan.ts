@@ -4,10 +4,9 @@ import type { SlotRun } from '../../core/repair/slot-map.js';
 import type { RingPieces } from '../../core/ring/ring-pieces.js';
 import { SLOT_COUNT, SLOT_SIZE, slotOf } from '../../core/ring/token.js';
 import { SCAN_LIMITS } from '../../core/scan/scan-limits.js';
-import { describeNeed, findUnavailable, unavailable } from '../routing/explain.js';
+import { findUnavailable, tooFewReplies, unavailable } from '../routing/explain.js';
 import type { PlannedRequest, ReplicaPlanCache } from '../routing/replica-plan-cache.js';
 import type { ReplicaRouter } from '../routing/replica-router.js';
-import type { QuorumGroup } from '../routing/requirement.js';
 import { votersOf } from '../serial/paxos/voters.js';
 
 export interface PagePlanOptions {
@@ -96,7 +95,7 @@ function chooseReplicas(options: PagePlanOptions, token: number): readonly NodeI
   if (down !== undefined) return unavailable('read', down, router.replicaLiveness(plan));
   const usable = plan.replicas.map(({ nodeId }, at) => alive[at]! && !failed.has(nodeId));
   const short = findUnavailable(requirement, usable);
-  if (short !== undefined) return tooFewReplies(options, quorums, short);
+  if (short !== undefined) return tooFewReplies({ what: 'scan', router, failed }, plan, short);
   const ranked = router.orderOf({ plan, alive: usable, preferred }, 'page');
   const chosen = requirement.groups.flatMap(({ members, needed }) =>
     ranked.filter((replica) => members.includes(replica)).slice(0, needed),
@@ -104,26 +103,4 @@ function chooseReplicas(options: PagePlanOptions, token: number): readonly NodeI
   return ranked
     .filter((replica) => chosen.includes(replica))
     .map((replica) => plan.replicas[replica]!.nodeId);
-}
-
-/** The causes that keep their code, because the advice for them differs. */
-const DISTINCT_CAUSES = ['KV_CORRUPT', 'KV_OVERLOADED', 'KV_READ_TIMEOUT'] as const;
-
-function tooFewReplies(
-  { router, failed }: PagePlanOptions,
-  { plan }: Quorums,
-  group: QuorumGroup,
-): KvError {
-  const nodes = group.members.map((member) => plan.replicas[member]!.nodeId);
-  const errors = nodes.flatMap((nodeId) => failed.get(nodeId) ?? []);
-  const code = DISTINCT_CAUSES.find((one) => errors.every((error) => error.code === one));
-  const states = nodes.map(
-    (nodeId) =>
-      `${router.nameOf(nodeId)}: ${failed.get(nodeId)?.message ?? router.livenessOf(nodeId).state}`,
-  );
-  return new KvError(
-    code ?? 'KV_UNAVAILABLE',
-    `the scan needs ${describeNeed(group)} (${states.join('; ')})`,
-    { hints: ['kv status'] },
-  );
 }

@@ -4,13 +4,14 @@ import { isSetRecord } from '../../core/version/record-codec.js';
 import { compareBytes, concatBytes } from '../../stdx/bytes.js';
 import {
   copiesOf,
+  coveredBy,
   extentOf,
   mergeCopies,
   pageOf,
   type Copy,
   type Page,
 } from '../pages/merge-pages.js';
-import { endsAt, orderOf, type ScanOrder } from '../pages/scan-order.js';
+import { endsAt, orderOf, upTo, type ScanOrder } from '../pages/scan-order.js';
 import { higher, lower } from '../pages/scan-range.js';
 
 export type PageQuery = Omit<PageRequestBody, 'runs' | 'digestRuns'>;
@@ -62,6 +63,21 @@ export async function readPage(ask: AskReplicas, query: PageQuery): Promise<Page
     restMs: extent.restMs + again.restMs,
     clockMs: Math.max(extent.clockMs, again.clockMs),
   };
+}
+
+/**
+ * Reads a page in an open snapshot. It then asks the same replicas whether they still vouch for the
+ * keys, because one of the records may be from a write that was finished too late.
+ */
+export async function readPageAtCut(ask: AskReplicas, query: PageQuery): Promise<Page | undefined> {
+  const page = await readPage(ask, query);
+  if (page === undefined) return undefined;
+  const range = upTo(query, page.until);
+  const replies = await ask({ ...range, content: 'open' });
+  if (replies === undefined) return undefined;
+  const until = coveredBy(replies, range);
+  const copies = page.copies.filter(({ dataKey }) => orderOf(query).covers(until, dataKey));
+  return { ...page, copies, until };
 }
 
 function isWhole({ record }: Copy): boolean {

@@ -19,6 +19,8 @@ import type {
   ScanRequest,
   ScanResult,
 } from '../../core/scan/scan-messages.js';
+import type { SnapshotToken } from '../../core/snapshot-token.js';
+import { absentErrors } from '../../core/snapshot.js';
 import { decodeDataKey, encodeDataKey, tokenOfData } from '../../core/version/data-key.js';
 import type { Background } from '../../env/background.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
@@ -62,6 +64,7 @@ interface AdmittedScan extends Pick<ScanRequest, 'level' | 'keysOnly'> {
   readonly isFirst: boolean;
   /** The scan has gone on for so long that it is background work. */
   readonly isLong: boolean;
+  readonly token?: SnapshotToken;
 }
 
 interface FilledPage {
@@ -108,6 +111,11 @@ export class ScanCoordinator {
       let scan = this.#admit(request);
       const limited = context.limiter.admit(scan.namespace, undefined, startMs);
       if (limited !== undefined) throw limited;
+      if (request.snapshot !== undefined) {
+        const task = { namespace: scan.namespace, deadlineMs: startMs + remainingMs };
+        const token = await this.#parts.serial.coordinator.snapshots.use(request.snapshot, task);
+        scan = { ...scan, token, wholeLimit: 0 };
+      }
       // With `olderThanMs` 0, the smallest difference between clocks would decide whether a recent
       // key matches, so take the start from the owners' clocks.
       if (request.olderThanMs === 0 && request.cursor === '') {
@@ -188,13 +196,16 @@ export class ScanCoordinator {
   }
 
   async #read(scan: AdmittedScan, deadlineMs: number): Promise<FilledPage> {
-    const { namespace, level, range } = scan;
+    const { namespace, level, range, token } = scan;
     if (!isBelow(range.gte, range.lt)) return { entries: [], until: orderOf(range).endOf(range) };
     const overloaded = (): KvError =>
       new KvError('KV_OVERLOADED', 'too many scans are waiting on this node; retry later');
     // Each holder of a turn ends by its own deadline, which bounds this wait.
     return await this.#turns.run(async () => {
-      const body = pageBodyOf(scan);
+      const { expiry, hlc } = this.#parts.context;
+      const liveAtMs = scan.listsExpired || !hlc.isCompared() ? 0 : Math.floor(expiry.earliestMs());
+      const snapshot = token && { id: token.id, cutMs: token.cutMs };
+      const body = { liveAtMs: token?.timeMs ?? liveAtMs, snapshot, ...pageBodyOf(scan) };
       const gather = new PageGather(this.#parts, {
         namespace,
         level,
@@ -202,12 +213,13 @@ export class ScanCoordinator {
         // Widen only a page with the full span. A shorter span means that earlier pages were full.
         wideLt: scan.cursor.spanSlots >= SCAN_LIMITS.spanSlots ? range.lt : body.lt,
         wideReads: this.#wideReads,
+        absent: token && absentErrors(token),
         deadlineMs,
       });
       const gathered = await gather.run();
-      const { expiry, hlc } = this.#parts.context;
       const timesOf = (page: Page): Times => ({
-        nowMs: scan.listsExpired ? 0 : this.#expiryTimeOf(page, gather.isAlone()),
+        nowMs:
+          token?.timeMs ?? (scan.listsExpired ? 0 : this.#expiryTimeOf(page, gather.isAlone())),
         // In serial mode, a reported expiry has a tombstone.
         formerMs: scan.namespace.mode === 'serial' ? 0 : expiry.formerMs(),
         leadMs: hlc.leadMs(),
@@ -216,13 +228,16 @@ export class ScanCoordinator {
       if (scan.isLong) this.#rest(gathered.restMs);
       if (endsAt(range, filled.until) || filled.entries.length >= scan.wholeLimit) return filled;
       // The keys of a tag are a snapshot only within one page, so read them again at one instant.
-      const snapshot = await this.#parts.serial.coordinator.scanPartition({
+      // Some of them may expire meanwhile.
+      const limit = hasAges(scan.filter) ? undefined : scan.wholeLimit + SCAN_LIMITS.minRecords;
+      const wanted = { prefix: scan.filter.prefix, wantsValues: !scan.keysOnly, liveAtMs, limit };
+      const again = await this.#parts.serial.coordinator.scanPartition({
         namespace: namespace.id,
         key: scan.filter.tag,
-        range: { prefix: scan.filter.prefix, wantsValues: !scan.keysOnly, ...range },
+        range: { ...wanted, ...range },
         deadlineMs,
       });
-      const page = { ...gathered, ...snapshot };
+      const page = { ...gathered, ...again };
       const whole = fill(
         { ...scan, limit: scan.wholeLimit, pageBytes: Infinity },
         page,
@@ -295,7 +310,6 @@ function pageBodyOf({
   // After the first page, ask for at least `minRecords`. Otherwise a scan with a small limit would
   // cross expired or stale records at one per page.
   const wanted = isFirst ? limit : Math.max(limit, SCAN_LIMITS.minRecords);
-  const hasAges = (filter.newerThanMs ?? filter.olderThanMs) !== undefined;
   return {
     kind: 'page',
     gte: range.gte,
@@ -305,8 +319,12 @@ function pageBodyOf({
     tag: filter.tag,
     content: keysOnly ? 'heads' : 'values',
     // Only the merged record shows a key's age, so a replica cannot tell which records count.
-    limit: hasAges ? SCAN_LIMITS.pageEntries : wanted,
+    limit: hasAges(filter) ? SCAN_LIMITS.pageEntries : wanted,
   };
+}
+
+function hasAges({ newerThanMs, olderThanMs }: ScanFilter): boolean {
+  return (newerThanMs ?? olderThanMs) !== undefined;
 }
 
 /** Takes the live keys that pass the age filter, until the page is full. */
@@ -365,7 +383,15 @@ function resultOf(scan: AdmittedScan, { entries, until }: FilledPage): ScanResul
   const { clusterId, cursor, range, filter, isFirst } = scan;
   const tagged = isSerialTag(scan) ? { isSnapshot: isFirst && endsAt(range, until) } : {};
   const { reverse } = range;
-  const page = { entries, clusterId, reverse, startCursor: encodeCursor(cursor), ...tagged };
+  const cut = scan.token && { cutMs: scan.token.cutMs, isSnapshot: true };
+  const page = {
+    entries,
+    clusterId,
+    reverse,
+    startCursor: encodeCursor(cursor),
+    ...tagged,
+    ...cut,
+  };
   if (endsAt(range, until)) return { cursor: '', progress: 1, ...page };
   const { token, key } = decodeDataKey(until);
   // Asking for much more than fits would make the owners of later ranges read in vain.

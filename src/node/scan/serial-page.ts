@@ -52,7 +52,11 @@ export class SerialPage {
 
   /** Returns undefined if a replica failed. @throws KvError */
   async read(): Promise<Page | undefined> {
-    const first = await this.#readRecords(this.#query, (page) => this.#isLongEnough(page));
+    let empty = 0;
+    const first = await this.#readRecords(this.#query, (page, added) => {
+      if (added === 0) empty += 1;
+      return empty >= SCAN_LIMITS.emptyReplies || this.#isLongEnough(page);
+    });
     if (first === undefined) return undefined;
     const open = await this.#listOpenKeys(upTo(this.#query, this.#cut(first, first.until).until));
     if (open === undefined) return undefined;
@@ -69,10 +73,13 @@ export class SerialPage {
       snapshots.map((one) => one.copies),
       this.#order,
     );
+    // A snapshot omits the keys that were deleted since the first reading, so it replaces them all.
+    const replaced = new Set(partitions.map(partitionName));
+    const settled = first.copies.filter(({ dataKey }) => !replaced.has(partitionName(dataKey)));
     return this.#cut(
       {
         ...first,
-        copies: mergeCopies([first.copies, copies], this.#order),
+        copies: mergeCopies([settled, copies], this.#order),
         restMs: first.restMs + again.restMs,
       },
       coveredBy(snapshots, range),
@@ -82,7 +89,7 @@ export class SerialPage {
   /** Asks again where the replicas stopped, until the range ends or the page is enough. */
   async #readRecords(
     query: PageQuery,
-    isEnough: (page: Page) => boolean,
+    isEnough: (page: Page, added: number) => boolean,
   ): Promise<Page | undefined> {
     let page: Page = { copies: [], until: this.#order.startOf(query), restMs: 0, clockMs: 0 };
     while (!endsAt(query, page.until)) {
@@ -94,7 +101,7 @@ export class SerialPage {
         copies: page.copies.concat(more.copies),
         restMs: page.restMs + more.restMs,
       };
-      if (isStuck || isEnough(page) || !this.#parts.hasTime()) break;
+      if (isStuck || isEnough(page, more.copies.length) || !this.#parts.hasTime()) break;
     }
     return page;
   }
@@ -105,7 +112,8 @@ export class SerialPage {
    */
   #isLongEnough(page: Page): boolean {
     const { copies, until } = page;
-    if (copies.length === 0 || tokenOfData(copies[0]!.dataKey) !== tokenOfData(until)) return true;
+    const first = copies[0]?.dataKey ?? this.#query.gte;
+    if (tokenOfData(first) !== tokenOfData(until)) return true;
     const live = copies.filter(({ record }) => !record.tombstone);
     const bytes = live.reduce(
       (sum, { dataKey, record }) =>
@@ -141,10 +149,10 @@ export class SerialPage {
     page: DataRange,
   ): Promise<Pick<Page, 'copies' | 'until'>> {
     const { namespace, coordinator, deadlineMs } = this.#parts;
-    const { prefix, content } = this.#query;
+    const { prefix, content, liveAtMs } = this.#query;
     const { token, key } = decodeDataKey(dataKey);
     const own = intersect(page, dataOfToken(namespace, token));
-    const range = { prefix, wantsValues: content === 'values', ...own };
+    const range = { prefix, wantsValues: content === 'values', liveAtMs, ...own };
     const snapshot = await coordinator.scanPartition({ namespace, key, range, deadlineMs });
     return {
       copies: snapshot.copies,
@@ -155,9 +163,8 @@ export class SerialPage {
   /** Ends a page at `until`, or before that token if it would be split and is not the first. */
   #cut(page: Page, until: Uint8Array): Page {
     const start = higher(this.#query.gte, dataBound(this.#parts.namespace, tokenOfData(until)));
-    const [first] = page.copies;
-    const isSplit =
-      isBelow(until, this.#query.lt) && first !== undefined && isBelow(first.dataKey, start);
+    const first = page.copies[0]?.dataKey ?? this.#query.gte;
+    const isSplit = isBelow(until, this.#query.lt) && isBelow(first, start);
     const end = isSplit ? lower(start, until) : until;
     return {
       ...page,
@@ -197,10 +204,14 @@ function firstPartitions(
   let until = order.endOf(range);
   for (const key of keys.toSorted(order.compare)) {
     if (!order.covers(until, key)) break;
-    const name = byteText(partitionOf(key.subarray(DATA_KEY_HEADER)));
+    const name = partitionName(key);
     if (partitions.has(name)) continue;
     if (partitions.size === SCAN_LIMITS.snapshots) until = order.boundBefore(key);
     else partitions.set(name, key);
   }
   return { partitions: [...partitions.values()], until };
+}
+
+function partitionName(dataKey: Uint8Array): string {
+  return byteText(partitionOf(dataKey.subarray(DATA_KEY_HEADER)));
 }

@@ -6,13 +6,17 @@ import { SLOT_SIZE } from '../../core/ring/token.js';
 import { SCAN_LIMITS } from '../../core/scan/scan-limits.js';
 import type { PagedCopy, PageReply, PageRequestBody } from '../../core/scan/scan-messages.js';
 import { tokenOfData } from '../../core/version/data-key.js';
+import type { Version } from '../../core/version/version.js';
 import type { Clock } from '../../env/clock.js';
 import { inForeground } from '../../pacing/incremental.js';
+import { assert } from '../../stdx/assert.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { compareBytes } from '../../stdx/bytes.js';
 import type { Steps } from '../../stdx/steps.js';
 import { dataBound } from '../../store/api/access.js';
+import { coveredBy } from '../pages/merge-pages.js';
 import { higher, isBelow, lower, slotsOf, startOfToken } from '../pages/scan-range.js';
+import { withShadows } from '../pages/shadows.js';
 import { findUnavailable } from '../routing/explain.js';
 import { endOfRange, quorumsOf, type PagePlanOptions } from './page-plan.js';
 import type { PageQuery } from './read-page.js';
@@ -27,6 +31,11 @@ interface WideReadParts extends Pick<PagePlanOptions, 'plans' | 'namespace' | 'l
 
 interface HeldCopy extends PagedCopy {
   readonly nodeId: NodeId;
+}
+
+interface Collected extends Pick<PageReply, 'until' | 'restMs' | 'clockMs'> {
+  readonly held: readonly HeldCopy[];
+  readonly omitted: ReadonlyMap<NodeId, Version | undefined>;
 }
 
 const RANGES_A_TURN = 2_048;
@@ -54,16 +63,34 @@ export class WideRead {
     const { clock, namespace } = this.#parts;
     if (this.#covered === undefined) await inForeground(clock, this.#findStarts(slotsOf(query)));
     const asked = this.#starts.size;
-    const { held, ...reply } = await this.#collect(query, stopMs);
+    const { held, omitted, ...reply } = await this.#collect(query, stopMs);
     if (this.#covered === undefined || this.#starts.size < asked) {
       const wanted = this.#covered ?? slotsOf({ ...query, lt: reply.until });
       this.#covered = { ...wanted, to: await inForeground(clock, this.#findCoveredEnd(wanted)) };
     }
-    const until = lower(reply.until, dataBound(namespace.id, this.#covered.to * SLOT_SIZE));
+    const lt = lower(reply.until, dataBound(namespace.id, this.#covered.to * SLOT_SIZE));
+    if (!isBelow(query.gte, lt)) return undefined;
+    const counted = held.filter(
+      ({ nodeId, dataKey }) => isBelow(dataKey, lt) && this.#countedFor(dataKey).includes(nodeId),
+    );
+    const byNode = Map.groupBy(counted, ({ nodeId }) => nodeId);
+    const pageOf = (id: NodeId) => ({
+      copies: byNode.get(id) ?? [],
+      until: lt,
+      omitted: omitted.get(id),
+    });
+    const pages = await withShadows(new Map(this.#starts.keys().map((id) => [id, pageOf(id)])), {
+      range: query,
+      replicasOf: (dataKey) => this.#countedFor(dataKey),
+      lookUp: async (nodeId, keys) =>
+        clock.monotonicMs() < stopMs ? await this.#ask(nodeId, { ...query, lt, keys }) : undefined,
+    });
+    if (pages === undefined) return undefined;
+    const until = coveredBy([...pages.values()], query);
     if (!isBelow(query.gte, until)) return undefined;
     // Merging a list for each node would be quadratic, so list n gets the nth copy of each key.
     const lists: PagedCopy[][] = [[]];
-    for (const copy of held.filter((one) => isBelow(one.dataKey, until) && this.#counts(one))) {
+    for (const copy of [...pages.values()].flatMap(({ copies }) => copies).sort(byKey)) {
       const list = lists.find((one) => one.length === 0 || byKey(one[one.length - 1]!, copy) < 0);
       if (list === undefined) lists.push([copy]);
       else list.push(copy);
@@ -75,29 +102,25 @@ export class WideRead {
    * Asks the nodes, and holds about one page of records for each replica. When more arrive it
    * lowers the end of the result, so the later nodes read less.
    */
-  async #collect(
-    query: PageQuery,
-    stopMs: number,
-  ): Promise<Omit<PageReply, 'kind' | 'copies'> & { readonly held: readonly HeldCopy[] }> {
-    const { clock, plans, namespace, call } = this.#parts;
+  async #collect(query: PageQuery, stopMs: number): Promise<Collected> {
+    const { clock, plans, namespace } = this.#parts;
     const { width } = plans.view.ownerMapOf(namespace).now;
     const maxCopies = width * Math.max(query.limit, SCAN_LIMITS.minRecords);
-    const all = { held: [] as HeldCopy[], until: query.lt, restMs: 0, clockMs: 0 };
+    const omitted = new Map<NodeId, Version | undefined>();
+    const all = { held: [] as HeldCopy[], omitted, until: query.lt, restMs: 0, clockMs: 0 };
     const shareOf = ({ dataKey, bytes }: PagedCopy): number =>
       Math.max(1 / maxCopies, (dataKey.length + bytes.length) / (width * SCAN_LIMITS.pageBytes));
     let pages = 0;
     await eachAtOnce([...this.#starts], SCAN_LIMITS.wideRequests, async ([nodeId, from]) => {
-      const gte = higher(query.gte, dataBound(namespace.id, from * SLOT_SIZE));
-      if (!isBelow(gte, all.until)) return;
-      const body = { ...query, gte, lt: all.until };
-      const runs = [{ from, to: slotsOf(body).to }];
-      const reply =
-        clock.monotonicMs() < stopMs ? await call(nodeId, { runs, ...body }) : undefined;
+      if (!isBelow(higher(query.gte, dataBound(namespace.id, from * SLOT_SIZE)), all.until)) return;
+      const body = { ...query, lt: all.until };
+      const reply = clock.monotonicMs() < stopMs ? await this.#ask(nodeId, body) : undefined;
       if (reply === undefined) {
         this.#starts.delete(nodeId);
         return;
       }
       all.until = lower(all.until, startOfToken(reply.until));
+      omitted.set(nodeId, reply.omitted);
       all.restMs = Math.max(all.restMs, reply.restMs);
       all.clockMs = Math.max(all.clockMs, reply.clockMs);
       for (const { dataKey, bytes, length } of reply.copies) {
@@ -111,8 +134,15 @@ export class WideRead {
       const count = all.held.sort(byKey).findIndex((copy) => (pages += shareOf(copy)) > 1);
       all.until = lower(all.until, startOfToken(all.held.splice(count)[0]!.dataKey));
     });
-    all.held.sort(byKey);
     return all;
+  }
+
+  #ask(nodeId: NodeId, query: PageQuery): Promise<PageReply | undefined> {
+    const { namespace, call } = this.#parts;
+    const from = this.#starts.get(nodeId);
+    assert(from !== undefined, 'only a node with a range is asked');
+    const body = { ...query, gte: higher(query.gte, dataBound(namespace.id, from * SLOT_SIZE)) };
+    return call(nodeId, { runs: [{ from, to: slotsOf(body).to }], ...body });
   }
 
   *#findStarts(wanted: SlotRun): Steps<number> {
@@ -168,12 +198,13 @@ export class WideRead {
     return to;
   }
 
-  /** Whether a read of the key would count this node's reply. */
-  #counts({ nodeId, dataKey }: HeldCopy): boolean {
+  /** Returns the nodes whose replies a read of the key would count. */
+  #countedFor(dataKey: Uint8Array): readonly NodeId[] {
     const quorums = quorumsOf(this.#parts, tokenOfData(dataKey));
     if (quorums instanceof KvError) throw quorums;
-    const replica = quorums.plan.replicas.findIndex((one) => one.nodeId === nodeId);
-    return quorums.requirement.groups.some(({ members }) => members.includes(replica));
+    return quorums.plan.replicas
+      .filter((_, at) => quorums.requirement.groups.some(({ members }) => members.includes(at)))
+      .map(({ nodeId }) => nodeId);
   }
 }
 

@@ -1,7 +1,6 @@
 import { expected, KvError } from '../../core/errors.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import { partitionText } from '../../core/quote-bytes.js';
-import { SLOT_COUNT } from '../../core/ring/token.js';
 import { unfinishedMsOf } from '../../core/serial/lock-table.js';
 import { pause } from '../../env/pause.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
@@ -18,10 +17,12 @@ interface BarrierParts
   readonly coordinator: Pick<SerialCoordinator, 'settle' | 'endIntents'>;
 }
 
-/** The version time at which a backup cuts some serial namespaces. */
+/** The version time at which a backup or a snapshot cuts some serial namespaces. */
 export interface Cut {
   readonly cutMs: number;
   readonly namespaces: readonly Pick<Namespace, 'id' | 'name'>[];
+  /** Leaves out some of the unfinished registers. */
+  readonly matters?: (register: Register) => boolean;
 }
 
 export interface BarrierState {
@@ -95,14 +96,15 @@ export class CutBarrier {
   }
 
   /** Whether a register has, or may have, an open proposal or an intent from before the cut. */
-  isUnfinished({ address, open, lockTable, damagedBelow }: Register): boolean {
-    const { cutMs, namespaces } = this.#cut;
+  isUnfinished(register: Register): boolean {
+    const { address, open, lockTable, damagedBelow } = register;
+    const { cutMs, namespaces, matters } = this.#cut;
     const oldestMs = Math.min(
       unfinishedMsOf(lockTable) ?? Infinity,
       unfinishedMsOf(open?.proposal.lockTable, open?.proposal.version) ?? Infinity,
     );
     if (oldestMs > cutMs && damagedBelow === undefined) return false;
-    return namespaces.some(({ id }) => id === address.namespace);
+    return namespaces.some(({ id }) => id === address.namespace) && matters?.(register) !== false;
   }
 
   #unfinished(): readonly Register[] {
@@ -114,7 +116,8 @@ export class CutBarrier {
   async #fence(): Promise<void> {
     const { acceptor, gate, state } = this.#parts;
     await acceptor.open();
-    gate.fence([{ from: 0, to: SLOT_COUNT }], this.#cut.cutMs + 1);
+    const ids = this.#cut.namespaces.map(({ id }) => id);
+    gate.fenceNamespaces(ids, this.#cut.cutMs + 1);
     // Accepts that were admitted earlier are durable, and visible, once this write is.
     await state.write({ operations: [], priority: 'live' });
     this.#isFenced = true;

@@ -1,4 +1,4 @@
-import { KvError, type ErrorCode } from '../../core/errors.js';
+import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { DataReply } from '../../core/messages.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
@@ -8,23 +8,18 @@ import {
   type ClientRequest,
   type ClientResult,
 } from '../../core/operations.js';
+import { isFinalRefusal } from '../../core/retry/retried-write.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
 import type { Step, StepResult } from '../../core/serial/steps.js';
 import { OperationTimer } from '../routing/operation-timers.js';
 import { provesNotApplied } from '../routing/replica-outcome.js';
 import { withOutcome } from './paxos/round-failure.js';
 import { noteOf, type ProposerParts } from './paxos/round.js';
+import { probe } from './transactions/quorum-checks.js';
+import { SERIAL_LIMITS } from './serial-limits.js';
 import { votersOf } from './paxos/voters.js';
 
 type Done<T = ClientResult> = (result: T | KvError) => void;
-
-/** Errors that follow from the partition's state, and are the same on every coordinator. */
-const REFUSALS: ReadonlySet<ErrorCode> = new Set([
-  'KV_CONDITION_FAILED',
-  'KV_NOT_A_COUNTER',
-  'KV_COUNTER_OVERFLOW',
-  'KV_ID_REUSED',
-]);
 
 /** How often a node that waits for a forwarded request checks on its owner. */
 const ASK_MS = LIMITS.silentReplicaMs / 2;
@@ -47,7 +42,7 @@ interface ForwardingQuery {
   readonly address: PartitionAddress;
   /** This node's disk hangs, so its ballots would lose to all others. For a step, also: it is no voter. */
   readonly avoidsSelf: boolean;
-  /** The request probably waits for a lock already, and must meet its other copies. */
+  /** The request must meet others: its copies, the rivals for its turn, or the rest of its batch. */
   readonly isWaiting?: boolean;
 }
 
@@ -109,9 +104,9 @@ export function ownerOf(
   return { nodeId: first, isOptional, isNeeded: needs(first) };
 }
 
-/** Whether another coordinator might succeed where one returned this. */
+/** Whether another coordinator might succeed where one returned this. A forwarded call counts as a retry. */
 export function isFailure(result: unknown): result is KvError {
-  return result instanceof KvError && !REFUSALS.has(result.code);
+  return result instanceof KvError && !isFinalRefusal(result, true);
 }
 
 /**
@@ -119,7 +114,7 @@ export function isFailure(result: unknown): result is KvError {
  * both copies, because the other may still apply.
  */
 export function hedgeForward<T>(
-  { context: { router, timers, clock, hedging, hlc, metadata } }: ProposerParts,
+  { context }: ProposerParts,
   {
     nodeId,
     address,
@@ -133,6 +128,7 @@ export function hedgeForward<T>(
   },
   done: Done<T>,
 ): void {
+  const { router, timers, clock, hedging } = context;
   let pending = 1;
   let failure: KvError | undefined;
   const end: Done<T> = (result) => {
@@ -150,18 +146,7 @@ export function hedgeForward<T>(
   // A forwarded request takes several round trips without a reply. A reply to a cheap read shows
   // that the owner is busy, not silent.
   const ask = (): void => {
-    const { namespace, partition: key } = address;
-    const epoch = metadata.current()?.metadata.epoch ?? 0;
-    const request = {
-      kind: 'read',
-      epoch,
-      namespace,
-      key,
-      mode: 'digest',
-      stamp: hlc.read(),
-    } as const;
-    if (router.monitor.pendingReads(nodeId) === 0)
-      router.send(nodeId, { request, remainingMs: LIMITS.requestMs }, () => undefined);
+    probe(context, nodeId, address);
     watch();
   };
   const timer = new OperationTimer({
@@ -200,17 +185,26 @@ export function forwardStep(
     if (reply.kind === 'serial') hlc.observe(reply.stamp);
     if (reply.kind === 'serial' && reply.body.kind === 'stepped') done(reply.body.result);
     else if (reply.kind === 'failed' && reply.code === 'KV_CONTENDED')
-      done(new KvError(reply.code, reply.message, { reason: 'contention' }));
-    else done(forwardFailure(router.nameOf(nodeId), reply));
+      // Only a line's refusal comes before the deadline.
+      done(
+        new KvError(reply.code, reply.message, {
+          reason:
+            deadlineMs - clock.monotonicMs() > SERIAL_LIMITS.abortMs ? 'surplus' : 'contention',
+        }),
+      );
+    else done(forwardFailure(router.nameOf(nodeId), reply, step.kind !== 'lockTable'));
   });
 }
 
-function forwardFailure(name: string, reply: DataReply): KvError {
-  return new KvError(
-    'KV_UNAVAILABLE',
-    `unavailable: forwarding to ${name}, which coordinates the partition, failed (${noteOf(reply)})`,
-    { hints: ['kv status'] },
-  );
+/** A reply that is only late does not show a lack of replicas: the owner may be far away, or the call in its line. */
+function forwardFailure(name: string, reply: DataReply, writes: boolean): KvError {
+  const message = `forwarding to ${name}, which coordinates the partition, failed (${noteOf(reply)})`;
+  const options = { hints: ['kv status'] };
+  if (reply.kind !== 'failed' || reply.code !== 'timeout')
+    return new KvError('KV_UNAVAILABLE', `unavailable: ${message}`, options);
+  return writes
+    ? new KvError('KV_WRITE_TIMEOUT', `write timeout: ${message}`, options)
+    : new KvError('KV_READ_TIMEOUT', `read timeout: ${message}`, options);
 }
 
 /** Sends a request to its coordinator. Calls `done` exactly once, by the deadline. */
@@ -241,6 +235,6 @@ export function forward(
     const name = router.nameOf(nodeId);
     const mayApply =
       isWrite(request) && !provesNotApplied({ kind: 'replied', name, reply, tookMs: 0 });
-    done(withOutcome(forwardFailure(name, reply), mayApply));
+    done(withOutcome(forwardFailure(name, reply, isWrite(request)), mayApply));
   });
 }

@@ -1,60 +1,49 @@
 import { expected, KvError } from '../../core/errors.js';
-import { isAvailable } from '../../core/features.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import {
+  needsSnapshots,
   spansPartitions,
   isWrite,
   type ClientRequest,
   type ClientResult,
   type SnapshotRequest,
-  type WriteRequest,
-  withWarnings,
 } from '../../core/operations.js';
 import { LAST_ATTEMPT_MS } from '../../core/retry/retry-schedule.js';
 import { partitionOf, tokenOf } from '../../core/ring/token.js';
 import type { PartitionRange } from '../../core/serial/serial-messages.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
-import { DEFAULT_SETTINGS } from '../../core/settings.js';
-import { valueRefusal } from '../../core/size-refusals.js';
-import { snapshotBytes, valuesRefusal, type PartitionSnapshot } from '../../core/snapshot.js';
-import type { Transaction } from '../../core/transaction.js';
+import type { PartitionSnapshot } from '../../core/snapshot.js';
 import type { StoredRecord } from '../../core/version/record.js';
-import type { TraceView } from '../../core/views/trace-views.js';
 import { assert } from '../../stdx/assert.js';
+import { byteText } from '../../stdx/byte-text.js';
 import { equalBytes, utf8Encode } from '../../stdx/bytes.js';
 import { ChurnMap } from '../../stdx/churn-map.js';
 import type { ReplicaPlan } from '../routing/replica-plan.js';
-import { neededIn } from '../routing/requirement.js';
-import type { TraceRecorder } from '../routing/trace-recorder.js';
+import { hasFeature } from '../routing/operation-context.js';
 import type { CompletedCommand, Submission } from './paxos/batch.js';
+import { Borrower } from './transactions/borrower.js';
 import { CallCopies } from './transactions/call-copies.js';
-import { useOf, type Command, type Effect, type Fallback, type Write } from './paxos/commands.js';
+import { stepOf, useOf, type Command, type Fallback, type Write } from './paxos/commands.js';
+import { commandOf, resultOf, type Ending, type SerialOperation } from './client-commands.js';
 import { mayShrink } from './paxos/shrinking.js';
 import { forward, forwardingOf, hedgeForward, isFailure, type ForwardRoute } from './forwarding.js';
 import { nameOf, type Register } from './paxos/registers.js';
 import { Proposer } from './paxos/proposer.js';
-import { FUNCTION_HASH, encodeId, hashOf } from './receipts/receipts.js';
 import { withClaim } from './receipts/repeats.js';
 import { missingQuorumOf, unlessFrozen } from './transactions/quorum-checks.js';
 import { Resolver, type RunStep } from './transactions/resolver.js';
 import { failAsRead, withOutcome } from './paxos/round-failure.js';
 import type { ProposerParts } from './paxos/round.js';
-import { SERIAL_LIMITS } from './serial-limits.js';
 import type { ScannedRange } from './paxos/range-read.js';
 import { StepRouter } from './transactions/step-router.js';
-import { votersOf, type Voters } from './paxos/voters.js';
+import { votersOf } from './paxos/voters.js';
+import {
+  SnapshotCoordinator,
+  type SnapshotCoordinatorParts,
+} from './snapshots/snapshot-coordinator.js';
 import { readSnapshot } from './transactions/snapshot-read.js';
 import { TransactionCoordinator } from './transactions/transaction-coordinator.js';
-
-/** A validated client request. Times are monotonic. */
-export interface SerialOperation {
-  readonly request: ClientRequest;
-  readonly startMs: number;
-  readonly deadlineMs: number;
-  readonly trace: TraceRecorder | undefined;
-  readonly isForwarded?: boolean;
-}
 
 /** A key's decided record, and the replicas that were read. */
 export interface HealingRead {
@@ -69,12 +58,6 @@ interface ScanQuery {
   readonly deadlineMs: number;
 }
 
-/** An operation's effect, and the ballot that decided it. */
-interface Ending {
-  readonly effect: Effect;
-  readonly round: { readonly voters: Voters; acks(): readonly string[] };
-}
-
 type Done = (result: ClientResult | KvError) => void;
 
 /** Who waits for an operation, and may take it back. */
@@ -86,14 +69,6 @@ interface Job extends Caller {
   readonly operation: SerialOperation;
 }
 
-const NO_KEY = {
-  kind: 'read',
-  found: false,
-  value: undefined,
-  version: undefined,
-  expiresAtMs: undefined,
-} as const;
-
 /** Coordinates the operations of serial namespaces, with one proposer per busy partition. */
 export class SerialCoordinator {
   readonly #parts: ProposerParts;
@@ -103,26 +78,46 @@ export class SerialCoordinator {
   readonly #snapshots = new CallCopies<PartitionSnapshot>();
   /** Runs one step of a transaction across partitions. */
   readonly step: RunStep;
+  readonly snapshots: SnapshotCoordinator;
 
-  constructor(parts: ProposerParts) {
+  constructor(parts: ProposerParts & SnapshotCoordinatorParts) {
     this.#parts = parts;
-    const steps = new StepRouter(parts, (address, submission) => this.#submit(address, submission));
+    this.snapshots = new SnapshotCoordinator(parts);
+    const steps = new StepRouter(parts, (address, submission) => {
+      const step = stepOf(submission.command);
+      if (step?.kind === 'decide' && step.borrowed !== undefined)
+        borrowerOf(address).add(step, submission);
+      else this.#submit(address, submission);
+    });
     this.step = (task, step) => {
       const running = steps.run(task, step);
       // A `decide` that is given up might still be sent, and commit.
       return step.kind === 'decide' ? running : unlessFrozen(parts.context, task, running);
     };
     this.#resolver = new Resolver(parts, this.step);
-    this.#transactions = new TransactionCoordinator(
-      { context: parts.context, step: this.step, resolver: this.#resolver },
-      parts.counters.transactions,
-    );
+    const { context, contended, counters } = parts;
+    const shared = { context, step: this.step, resolver: this.#resolver };
+    const submit = (address: PartitionAddress, all: readonly Submission[]): void =>
+      this.#submit(address, ...all);
+    const borrowers = new Map<string, Borrower>();
+    const borrowerOf = (address: PartitionAddress): Borrower =>
+      borrowers.getOrInsertComputed(
+        nameOf(address),
+        (name) =>
+          new Borrower({ contended, counters, submit, ...shared }, address, () =>
+            borrowers.delete(name),
+          ),
+      );
+    this.#transactions = new TransactionCoordinator(shared, counters.transactions);
   }
 
   /** Runs a client's operation here, or forwards it. Calls `done` exactly once. */
   execute(namespace: Namespace, operation: SerialOperation, done: Done): void {
     const address = addressOf(namespace.id, operation.request.key);
-    const route = this.#routeOf(namespace, address, operation);
+    // Such a read has no use for the first key's proposer. It only moves into the home.
+    const isAnywhere = isReadAcross(operation.request) && operation.request.turn === undefined;
+    const found = this.#routeOf(namespace, address, operation);
+    const route = isAnywhere && (found instanceof KvError || found?.isOptional) ? undefined : found;
     if (route instanceof KvError) {
       done(route);
       return;
@@ -220,16 +215,13 @@ export class SerialCoordinator {
   #coordinate(address: PartitionAddress, operation: SerialOperation, caller: Caller): void {
     const { request } = operation;
     const { done } = caller;
-    if (
-      request.kind === 'snapshot' &&
-      (spansPartitions(request) || (request.turn?.holdMs ?? 0) > 0)
-    ) {
+    if (request.kind === 'snapshot' && isReadAcross(operation.request)) {
       this.#answer(operation, this.#readAcross(address, operation, request), done);
       return;
     }
     let command: Command;
     try {
-      command = this.#commandOf(request);
+      command = commandOf(this.#parts, request);
     } catch (error) {
       done(expected(error));
       return;
@@ -242,7 +234,8 @@ export class SerialCoordinator {
     const write = command;
     const anchor =
       request.anchorKey === undefined ? address.partition : partitionOf(request.anchorKey);
-    if (request.id === undefined || !this.#hasClaims()) this.#write(job, write, anchor);
+    if (request.id === undefined || !hasFeature(this.#parts.context, 'namespaceIds'))
+      this.#write(job, write, anchor);
     else
       void this.#claim(job, request.id, { write, anchor }).then(
         (claimed) => this.#write(job, withClaim(write, anchor, claimed), claimed),
@@ -285,14 +278,14 @@ export class SerialCoordinator {
       trace,
       reroute,
       done: (result) => {
-        done(result instanceof KvError ? result : this.#resultOf(operation, result));
+        done(result instanceof KvError ? result : resultOf(this.#parts, operation, result));
       },
     });
   }
 
   #answer(operation: SerialOperation, ending: Promise<Ending>, done: Done): void {
     void ending.then(
-      (ended) => done(this.#resultOf(operation, ended)),
+      (ended) => done(resultOf(this.#parts, operation, ended)),
       (error: unknown) => done(expected(error)),
     );
   }
@@ -319,15 +312,22 @@ export class SerialCoordinator {
     const { deadlineMs, trace } = operation;
     const voters = votersOf(context.plans(), address);
     const read = (keys: readonly Uint8Array[], keysOnly: boolean): Promise<PartitionSnapshot> => {
-      const part = { ...request, key: keys[0]!, keys, keysOnly, trace: false, turn: undefined };
+      const { kind, namespace, level, caller } = request;
+      const part = { kind, namespace, level, caller, key: keys[0]!, keys, keysOnly, trace: false };
       const reading = this.#readPart(voters.namespace, {
         ...operation,
-        request: part,
+        request: { turn: request.turn && { age: request.turn.age, holdMs: 0 }, ...part },
         trace: undefined,
       });
       return unlessFrozen(context, { partition: partitionOf(part.key), ...task }, reading);
     };
+    const finish = async (key: Uint8Array): Promise<void> => {
+      await this.endIntents(address.namespace, partitionOf(key));
+      await this.settle(address.namespace, partitionOf(key));
+    };
+    const unlocked = { namespace: voters.namespace, deadlineMs, read, finish };
     const parts = {
+      readUnlocked: () => this.snapshots.read(request, unlocked),
       context,
       step: this.step,
       transactions: this.#transactions,
@@ -367,9 +367,15 @@ export class SerialCoordinator {
     await this.settle(namespace, partition);
   }
 
-  #hasClaims(): boolean {
-    const settings = this.#parts.context.metadata.current()?.metadata.settings;
-    return isAvailable(settings ?? DEFAULT_SETTINGS, 'namespaceIds');
+  /** Returns the keys for which commands wait in this node's lines. */
+  contention(): readonly { namespace: number; key: Uint8Array; waiters: number }[] {
+    return [...this.#proposers.entries()].flatMap(([, proposer]) =>
+      [...Map.groupBy(proposer.awaitedKeys(), byteText).values()].map((keys) => ({
+        namespace: proposer.namespace,
+        key: keys[0]!,
+        waiters: keys.length,
+      })),
+    );
   }
 
   /** Commits every earlier proposal of a partition on a quorum, or rules it out. @throws KvError */
@@ -442,102 +448,20 @@ export class SerialCoordinator {
     for (const [, proposer] of this.#proposers.entries()) proposer.abort(stopped());
   }
 
-  #submit(address: PartitionAddress, submission: Submission): void {
+  #submit(address: PartitionAddress, ...submissions: readonly Submission[]): void {
     if (this.#parts.stopping.aborted) {
-      submission.done(stopped());
+      for (const { done } of submissions) done(stopped());
       return;
     }
     const name = nameOf(address);
     const running = this.#proposers.get(name);
     const proposer = running ?? new Proposer(this.#parts, address, this.#resolver);
-    proposer.add(submission);
+    for (const submission of submissions) proposer.add(submission);
     if (running !== undefined) return;
     this.#proposers.set(name, proposer);
     void proposer.run(() => {
       this.#proposers.delete(name);
     });
-  }
-
-  #commandOf(request: ClientRequest): Command {
-    if (request.kind === 'snapshot') return request;
-    if (!isWrite(request)) return { kind: 'read', key: request.key };
-    const refusal =
-      request.kind === 'put' ? valueRefusal(request.value, SERIAL_LIMITS.valueBytes) : undefined;
-    if (refusal !== undefined) throw refusal;
-    // Without an id, the proposer could not tell whether another one finished its proposal.
-    const first = request.version ?? this.#parts.context.hlc.issue('order');
-    const transaction = transactionOf(request);
-    const { conditions, writes } = transaction;
-    const id = encodeId(userIdOf(request) ?? first);
-    const isRetry = request.kind === 'transact' && request.isRetry === true;
-    const isFunction = request.kind === 'transact' && request.anchorKey !== undefined;
-    return {
-      kind: 'write',
-      conditions,
-      writes,
-      id,
-      hash: isFunction ? FUNCTION_HASH : hashOf(transaction),
-      firstVersion: first,
-      isRetry,
-      isFunction,
-      turn: request.kind === 'transact' ? request.turn : undefined,
-    };
-  }
-
-  #resultOf(operation: SerialOperation, { effect, round }: Ending): ClientResult | KvError {
-    const { router, clock } = this.#parts.context;
-    const { request, startMs } = operation;
-    const coordinator = router.nameOf(router.ownId);
-    const tookMs = clock.monotonicMs() - startMs;
-    const trace = traceOf(operation, round.voters, this.#parts);
-    if (effect.kind === 'refused') return withTrace(effect.error, trace);
-    if (effect.kind === 'snapshot') {
-      const { snapshot } = effect;
-      return (
-        valuesRefusal(snapshotBytes(snapshot)) ?? {
-          snapshot,
-          coordinator,
-          tookMs,
-          trace,
-          ...NO_KEY,
-        }
-      );
-    }
-    if (effect.kind === 'read') {
-      const { found, record } = effect;
-      const value = found && request.kind === 'get' ? record?.value : undefined;
-      return {
-        kind: 'read',
-        found,
-        value,
-        version: record?.version,
-        expiresAtMs: record?.expiresAtMs,
-        coordinator,
-        tookMs,
-        trace,
-      };
-    }
-    assert(effect.kind === 'written', 'clients only read and write');
-    const { version, sums, isRepeat: repeated, untilMs } = effect;
-    const { warnings } = round.voters;
-    const acks = round.acks();
-    const idExpiresAtMs = userIdOf(request) === undefined || untilMs === 0 ? undefined : untilMs;
-    if (repeated) this.#parts.counters.repeated.inc();
-    return withWarnings(
-      {
-        kind: 'written',
-        version,
-        acks,
-        coordinator,
-        tookMs,
-        warnings: [],
-        trace,
-        sums,
-        repeated,
-        idExpiresAtMs,
-      },
-      warnings,
-    );
   }
 }
 
@@ -549,44 +473,14 @@ function afterAttempt(mayApply: boolean, done: Done): Done {
   };
 }
 
-function traceOf(
-  { request, trace }: SerialOperation,
-  voters: Voters,
-  { context: { router } }: ProposerParts,
-): TraceView | undefined {
-  return trace?.finish({
-    operation: request.kind,
-    coordinator: router.nameOf(router.ownId),
-    coordinatorIsReplica: voters.plan.replicas.some(({ nodeId }) => nodeId === router.ownId),
-    level: 'serial',
-    needed: neededIn(voters.requirement),
-    replicas: voters.isVoter.filter(Boolean).length,
-    outcome: 'ok',
-    readRepair: 'none',
-  });
-}
-
-function withTrace(refusal: KvError, trace: TraceView | undefined): KvError {
-  if (trace === undefined) return refusal;
-  const { code, message, hints, condition, supersededBy, outcome } = refusal;
-  return new KvError(code, message, {
-    hints,
-    condition,
-    supersededBy,
-    trace: { ...trace, outcome },
-  });
-}
-
 function addressOf(namespace: number, key: Uint8Array): PartitionAddress {
   return { namespace, token: tokenOf(key), partition: partitionOf(key) };
 }
 
-function userIdOf(request: ClientRequest): string | undefined {
-  return request.kind === 'transact' ? request.id : undefined;
-}
-
-function transactionOf(request: WriteRequest): Transaction {
-  return request.kind === 'transact' ? request : { conditions: [], writes: [request] };
+/** Whether a request reads keys in a way that one command of its partition cannot. */
+function isReadAcross(request: ClientRequest): request is SnapshotRequest {
+  if (request.kind !== 'snapshot') return false;
+  return needsSnapshots(request) || (request.turn?.holdMs ?? 0) > 0 || spansPartitions(request);
 }
 
 function stopped(): KvError {

@@ -12,6 +12,8 @@ export const SERIAL_LIMITS = {
   readBytes: 9 * MIB,
   /** Records that one request reads concurrently. */
   readKeys: 8,
+  /** The keys that a ballot reads in a range, beyond those that its condition lists. */
+  unlistedKeys: 1_024,
   /** A proposal takes no further requests once it has this many keys or bytes. */
   batchKeys: 256,
   batchBytes: 256 * 1024,
@@ -46,9 +48,11 @@ export const SERIAL_LIMITS = {
   lockTablesBytes: 64 * MIB,
   /** The largest state that a replica sends. With a lock table, it may otherwise not fit a frame. */
   stateBytes: 15 * MIB,
-  /** How long the first attempt of a transaction may keep others waiting. Each further attempt doubles it. */
-  holdMs: 200,
+  /** How long the first attempt of a transaction may keep others waiting. Each abort doubles it. */
+  holdMs: 800,
   holdMsPerPartition: 2,
+  /** The same if its coordinator has stopped answering. */
+  silentHoldMs: 200,
   /** The longest that a reservation keeps others waiting. */
   turnMs: 1_000,
   /** How long after a failed transaction a node tests the quorum of every decider first. */
@@ -63,8 +67,18 @@ export const SERIAL_LIMITS = {
   stepsAtOnce: 256,
   /** Ended attempts whose intents a node resolves in the background at once. */
   releases: 4_096,
-  /** The period and the number of partitions whose uses are counted to choose a decider. */
-  uses: { periodMs: 1_000, partitions: 4_096 },
+  /** The period and the number of partitions whose uses are counted, the uses that make one busy, and the factor by which alike counts differ. */
+  uses: { periodMs: 5_000, partitions: 4_096, busy: 5, alike: 1.5 },
+  /** The intents ahead in a line that make a partition busy. */
+  busyDepth: 3,
+  /** The most keys and bytes of the parts that one call borrows. */
+  borrowed: { keys: 64, bytes: 64 * 1024 },
+  /** The most busy partitions with which an optimistic commit still borrows. */
+  optimisticBusy: 8,
+  /** A loan waits for the other loans of its calls as long as it took itself, within these bounds. */
+  loanWaitMs: { minMs: 20, maxMs: 100 },
+  /** The grants from which a line knows how fast it moves. Fewer will do if they have taken long. */
+  pace: { samples: 15, slow: { samples: 3, totalMs: 2_000 } },
   /** The age at which an owner finishes an open proposal, and the interval between checks. */
   openMs: 5_000,
   openPollMs: 1_000,

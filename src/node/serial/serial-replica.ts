@@ -8,6 +8,7 @@ import type {
   SerialReplyBody,
   SerialRequest,
 } from '../../core/serial/serial-messages.js';
+import type { RecordsQuery, SnapshotStep } from '../../core/serial/snapshot-messages.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
 import type { Step, StepResult } from '../../core/serial/steps.js';
 import type { HlcService } from '../../core/version/hlc.js';
@@ -17,6 +18,7 @@ import type { Acceptor, OnReply } from './paxos/acceptor.js';
 import type { CommitQueue } from './paxos/commit-queue.js';
 import type { Register, Registers } from './paxos/registers.js';
 import type { RangeState } from './handover/range-state.js';
+import type { SnapshotReplica } from './snapshots/snapshot-replica.js';
 import type { StepTask } from './transactions/resolver.js';
 import { stepDeadlineMs } from './transactions/attempt.js';
 
@@ -28,6 +30,7 @@ export interface SerialReplicaParts extends ContextParts<'clock' | 'metadata'> {
   readonly registers: Registers;
   readonly acceptor: Acceptor;
   readonly ranges: RangeState;
+  readonly snapshots: Pick<SnapshotReplica, 'handle'>;
   /** Holds commits outside their registers, until a vote needs a sync anyway. */
   readonly heldCommits: CommitQueue;
   readonly execute: (
@@ -127,6 +130,10 @@ export class SerialReplica {
           done(expected(error));
         });
         return;
+      case 'snapshot':
+      case 'records':
+        void this.#snapshotReply(namespace, body).catch(expected).then(done);
+        return;
       case 'commits':
         this.#parts.heldCommits.add(() => {
           this.#commitEach({ request, deadlineMs, done }, body.commits);
@@ -137,10 +144,19 @@ export class SerialReplica {
       case 'accept':
       case 'offer':
       case 'decide':
+      case 'amend':
       case 'commit':
       case 'fetch':
         this.#enter({ request, body, deadlineMs, done });
     }
+  }
+
+  /** After a failed write, the disk may hold a vote that memory does not show. */
+  async #snapshotReply(
+    namespace: number,
+    body: SnapshotStep | RecordsQuery,
+  ): Promise<SerialReplyBody | KvError> {
+    return this.#parts.readiness.failure() ?? (await this.#parts.snapshots.handle(namespace, body));
   }
 
   #commitEach(

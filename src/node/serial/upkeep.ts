@@ -13,11 +13,12 @@ import {
 import { eachAtOnce } from '../../stdx/at-once.js';
 import type { ContextParts } from '../services.js';
 import type { Register } from './paxos/registers.js';
+import type { StateRange } from './paxos/state-store.js';
 import { RECEIPT_KEYS, ReceiptSweep, type ReceiptSweepParts } from './receipts/receipt-sweep.js';
 import type { SerialCoordinator } from './serial-coordinator.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
-import type { KeyRange } from '../../env/storage.js';
+import type { PageEntry } from '../../env/storage.js';
 import { Pacer } from '../../pacing/pacer.js';
 import { UpkeepPacer } from '../../pacing/upkeep-pacer.js';
 
@@ -32,7 +33,7 @@ interface Sweep {
   readonly pacer: Pacer;
   /** The number of pages to read next. */
   readonly pages: () => number;
-  readonly visit: (entries: readonly KeyValue[]) => Promise<unknown>;
+  readonly visit: (entries: readonly PageEntry[]) => Promise<unknown>;
 }
 
 /** Finishes abandoned proposals and transactions, and removes expired receipts, purged heads and unowned state. */
@@ -82,12 +83,13 @@ export class Upkeep {
 
   async #finishAbandoned(): Promise<void> {
     const { registers, clock, coordinator, log } = this.#parts;
-    const dueMs = clock.monotonicMs() - SERIAL_LIMITS.openMs;
+    const nowMs = clock.monotonicMs();
     await eachAtOnce(
       [...registers.unsettled.keys()],
       SERIAL_LIMITS.settlesAtOnce,
       async (register) => {
-        if ((registers.unsettled.get(register) ?? Infinity) > dueMs) return;
+        const openMs = nowMs - (registers.unsettled.get(register) ?? Infinity);
+        if (openMs < patienceMsOf(register)) return;
         await coordinator
           .settle(register.address.namespace, register.address.partition)
           .catch((error: unknown) => {
@@ -101,18 +103,13 @@ export class Upkeep {
   async #finishTransactions(): Promise<void> {
     const { registers, clock, coordinator, log } = this.#parts;
     const nowMs = clock.monotonicMs();
-    await eachAtOnce([...registers.pending], SERIAL_LIMITS.settlesAtOnce, async (register) => {
-      const { intents, outcomes } = decodeLockTable(register.lockTable);
+    const locked = [...registers.unfinished()].filter((one) => one.lastLockTable !== undefined);
+    await eachAtOnce(locked, SERIAL_LIMITS.settlesAtOnce, async (register) => {
+      const { intents, outcomes } = decodeLockTable(register.lastLockTable);
       const times = [...intents, ...outcomes].map(({ version }) => version.ms);
       const seen = this.#lockTablesSeen.get(register);
       const hasOld = seen !== undefined && times.some((ms) => ms <= seen.newestMs);
-      // The coordinator of a large transaction needs longer, and may be too busy to answer.
-      const waitMs = Math.max(
-        SERIAL_LIMITS.openMs,
-        ...intents.map(({ holdMs }) => holdMs),
-        ...outcomes.map((one) => one.intents.length * SERIAL_LIMITS.holdMsPerPartition),
-      );
-      if (hasOld && nowMs - seen.sinceMs < waitMs) return;
+      if (hasOld && nowMs - seen.sinceMs < patienceMsOf(register)) return;
       this.#lockTablesSeen.set(register, { newestMs: Math.max(0, ...times), sinceMs: nowMs });
       if (!hasOld) return;
       const { namespace, partition } = register.address;
@@ -162,7 +159,7 @@ export class Upkeep {
    * Passes a range to `visit` page by page, and returns whether it reached the end. Nothing is swept
    * until the clock has been compared with a peer's.
    */
-  async #sweep(range: KeyRange, { pacer, pages, visit }: Sweep): Promise<boolean> {
+  async #sweep(range: StateRange, { pacer, pages, visit }: Sweep): Promise<boolean> {
     const { state, hlc, tasks } = this.#parts;
     if (!hlc.isCompared()) return false;
     let after: Uint8Array | undefined;
@@ -206,4 +203,14 @@ export class Upkeep {
         : undefined;
     return state.write({ operations: [{ type: 'del', key }], priority: 'background', refuses });
   }
+}
+
+/** How long a partition is left to its coordinators. That of a large transaction may be too busy to answer. */
+function patienceMsOf({ lastLockTable }: Register): number {
+  const { intents, outcomes } = decodeLockTable(lastLockTable);
+  return Math.max(
+    SERIAL_LIMITS.openMs,
+    ...intents.map(({ holdMs }) => holdMs),
+    ...outcomes.map((one) => one.intents.length * SERIAL_LIMITS.holdMsPerPartition),
+  );
 }

@@ -60,7 +60,9 @@ export interface ReportParts extends ContextParts<
   readonly hot: { report(): NodeReport['hotKey'] };
   readonly slowness: { report(): NodeReport['slowness'] };
   readonly jobs: () => NodeReport['jobs'];
+  readonly snapshots?: () => NodeReport['snapshots'];
   readonly lockedKeys?: () => number;
+  readonly partialCopies?: () => NodeReport['partialCopies'];
   readonly historyGap?: () => NodeReport['historyGap'];
   readonly pinned: () => NodeReport['pinned'];
   /** The last measured free space, and the error if the disk is too full for writes. */
@@ -124,12 +126,14 @@ export function reporter(parts: ReportParts): (listed?: readonly string[]) => No
       security: parts.securityReport(),
       auditProblem: parts.audit?.problem(),
       lockedKeys: parts.lockedKeys?.() || undefined,
+      partialCopies: parts.partialCopies?.(),
       historyGap: parts.historyGap?.(),
       ...planFields(parts.plan()),
       claims: metadata.claims.report(),
       startedRack: parts.startedRack,
       redis: parts.redis?.(),
       jobs: parts.jobs(),
+      snapshots: parts.snapshots?.(),
       cleanups: cleanups.rows.length === 0 ? undefined : cleanups,
       hotKey: parts.hot.report(),
       slowness: parts.slowness.report(),

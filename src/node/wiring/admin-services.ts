@@ -9,6 +9,7 @@ import { reporter } from '../views/node-report.js';
 import { requireBackups } from './backup-services.js';
 import type { ClusterServices } from './cluster-services.js';
 import type { DataServices } from './data-services.js';
+import type { FeedServices } from './feed-services.js';
 import type { OpenedNode } from './open-node.js';
 import type { RepairServices } from './repair-services.js';
 import type { StorageServices } from './storage-services.js';
@@ -17,6 +18,7 @@ import type { StorageServices } from './storage-services.js';
 interface ShownServices {
   readonly cluster: ClusterServices;
   readonly data: DataServices;
+  readonly feed: FeedServices;
   readonly repair: RepairServices;
   readonly storage: StorageServices;
 }
@@ -24,7 +26,7 @@ interface ShownServices {
 /** Returns the function that builds this node's report. */
 export function wireReport(
   { options, directory, store, notes, hlc, reserve, readiness, late }: OpenedNode,
-  { cluster, data, repair, storage }: ShownServices,
+  { cluster, data, feed, repair, storage }: ShownServices,
 ): AdminServiceParts['report'] {
   return reporter({
     ...cluster.node,
@@ -50,7 +52,12 @@ export function wireReport(
     cleanups: storage.cleanups,
     pinned: () => storage.pinned.all(),
     lockedKeys: data.serial.lockedKeys,
+    partialCopies: () => feed.partialCopies.report(),
     historyGap: () => late.services.backups?.history.gap(),
+    snapshots: () => {
+      const rows = data.serial.snapshots.views();
+      return rows.length === 0 ? undefined : { rows };
+    },
     jobs: () => {
       const rows = [
         ...(late.services.backups?.running() ?? []).map(backupJob),

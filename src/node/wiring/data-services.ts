@@ -79,7 +79,7 @@ export function wireData(node: NodeContext, opened: OpenedNode, parts: DataParts
     reportCorrupt: (copy) => coordinator.reportCorrupt(copy),
   });
   const heal = healerOf(node, coordinator);
-  const serial = wireSerial(node, opened, { coordinator, hints, heal, recovery, peerMemory });
+  const serial = wireSerial(node, opened, { coordinator, hints, heal, recovery, peerMemory, hot });
   const restore = new RestoreService({
     ...node,
     hlc,

@@ -7,6 +7,7 @@ import { FeedPace } from '../feed/feed-pace.js';
 import { NoteHandover } from '../feed/note-handover.js';
 import { NoteReplica } from '../feed/note-replica.js';
 import { NoteTrimmer } from '../feed/note-trimmer.js';
+import { PartialCopies } from '../feed/partial-copies.js';
 import { joinedView } from '../joined-view.js';
 import type { Recovery } from '../repair/recovery.js';
 import type { ScanCoordinator } from '../scan/scan-coordinator.js';
@@ -19,6 +20,7 @@ export interface FeedServices {
   readonly replica: NoteReplica;
   readonly upkeep: { start(): void };
   readonly coordinator: FeedCoordinator;
+  readonly partialCopies: PartialCopies;
 }
 
 interface FeedParts {
@@ -39,9 +41,11 @@ export function wireFeed(
   const pace = new FeedPace({ ...node, utilisation: () => loadMonitor.utilisationBesideFeeds() });
   const replica = new NoteReplica({ ...node, notes, pace, recovery, serial });
   notes.start(store, replica);
+  const partialCopies = new PartialCopies({ ...node, store, scans });
   return {
     replica,
-    upkeep: upkeepOf(node, notes),
+    upkeep: upkeepOf(node, notes, partialCopies),
+    partialCopies,
     coordinator: new FeedCoordinator({
       ...node,
       hlc,
@@ -55,8 +59,12 @@ export function wireFeed(
   };
 }
 
-/** Runs nothing until a feed is on, or one has left notes behind. */
-function upkeepOf(node: NodeContext, notes: OpenedNode['notes']): FeedServices['upkeep'] {
+/** Trims and hands over nothing until a feed is on, or one has left notes behind. */
+function upkeepOf(
+  node: NodeContext,
+  notes: OpenedNode['notes'],
+  partialCopies: PartialCopies,
+): FeedServices['upkeep'] {
   const { metadata, tasks } = node;
   const log = node.log.child('feed');
   const trimmer = new NoteTrimmer({ ...node, notes });
@@ -79,6 +87,7 @@ function upkeepOf(node: NodeContext, notes: OpenedNode['notes']): FeedServices['
   };
   return {
     start: () => {
+      partialCopies.start();
       metadata.subscribe(review);
       review();
     },

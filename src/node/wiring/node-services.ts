@@ -88,7 +88,7 @@ export function wireServices(opened: OpenedNode, owner: NodeOwner): NodeServices
   });
   const feed = wireFeed(node, opened, { data, recovery, scans, loadMonitor });
   const storage = wireStorage(node, opened, { data, repair });
-  const shown = { cluster, data, repair, storage };
+  const shown = { cluster, data, feed, repair, storage };
   const report = wireReport(opened, shown);
   const topology = wireTopology(node, opened, {
     liveness: membership,
@@ -127,7 +127,7 @@ export function wireServices(opened: OpenedNode, owner: NodeOwner): NodeServices
     topology,
     admin,
     health,
-    latency: new ClusterLatency({ ...node, measure: data.latency.measure }),
+    latency: new ClusterLatency({ ...node, measure: data.latency.measure, hot: data.hot }),
     forwarder,
     backups,
     dispatch,

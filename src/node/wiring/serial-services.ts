@@ -4,6 +4,7 @@ import { needsRaise } from '../../core/releases.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
 import type { DataKey } from '../../core/version/data-key.js';
 import type { Coordinator } from '../coordinator/coordinator.js';
+import { waiterSampler, type HotHistory } from '../hot/hot-history.js';
 import type { PeerMemory } from '../identity/peer-memory.js';
 import { Acceptor } from '../serial/paxos/acceptor.js';
 import { BallotGate } from '../serial/paxos/ballot-gate.js';
@@ -24,6 +25,11 @@ import { SerialReplica, type SerialReplicaParts } from '../serial/serial-replica
 import { readRange } from '../serial/paxos/range-read.js';
 import type { HandoverScope, StateHandover } from '../serial/handover/state-handover.js';
 import { StateStore } from '../serial/paxos/state-store.js';
+import {
+  SnapshotReplica,
+  type SnapshotReplicaParts,
+} from '../serial/snapshots/snapshot-replica.js';
+import type { RunStep } from '../serial/transactions/resolver.js';
 import { Upkeep } from '../serial/upkeep.js';
 import type { HintSink, NodeContext } from '../services.js';
 import type { OpenedNode } from './open-node.js';
@@ -31,9 +37,10 @@ import type { OpenedNode } from './open-node.js';
 /** The node services that serial namespaces depend on. */
 interface SerialParts {
   readonly coordinator: Coordinator;
-  readonly recovery: SerialReplicaParts['recovery'];
+  readonly recovery: SerialReplicaParts['recovery'] & SnapshotReplicaParts['recovery'];
   readonly peerMemory: PeerMemory;
   readonly hints: HintSink;
+  readonly hot: { readonly history: HotHistory };
   readonly heal: (copy: DataKey) => void;
 }
 
@@ -41,6 +48,7 @@ interface SerialParts {
 export interface SerialServices {
   readonly coordinator: SerialCoordinator;
   readonly replica: SerialReplica;
+  readonly snapshots: SnapshotReplica;
   readonly handover: (scope: HandoverScope) => StateHandover;
   readonly barrier: (cut: Cut) => CutBarrier;
   /** Returns the partitions with an open proposal, a lock table or damaged state. @throws KvError */
@@ -59,31 +67,19 @@ export function wireSerial(
   parts: SerialParts,
 ): SerialServices {
   const node = { ...base, log: base.log.child('serial') };
-  const { hlc, readiness } = opened;
+  const { hlc } = opened;
   const { settings } = opened.late;
-  const { hints, heal, recovery } = parts;
+  const { hints, heal } = parts;
   const { context } = parts.coordinator;
   const commits = new CommitQueue(node.clock);
   const commitLists = new CommitLists(context, SERIAL_LIMITS.commitListMs);
   const lateCommitLists = new CommitLists(context, SERIAL_LIMITS.lateCommitMs);
   const heldCommits = new CommitQueue(node.clock);
   const paxos = wirePaxosState(node, opened, { heal, heldCommits });
-  const { registers, acceptor, isOwned } = paxos;
-  const ranges = new RangeState({ ...node, ...paxos });
-  const execute = parts.coordinator.executeForwarded.bind(parts.coordinator);
-  const replica = new SerialReplica({
-    ...node,
-    readiness,
-    hlc,
-    recovery,
-    isOwned,
-    registers,
-    acceptor,
-    ranges,
-    heldCommits,
-    execute,
-    step: (task, step) => coordinator.step(task, step),
-  });
+  const { registers, acceptor } = paxos;
+  const barrier = (cut: Cut): CutBarrier => new CutBarrier({ ...node, ...paxos, coordinator }, cut);
+  const step: RunStep = (task, one) => coordinator.step(task, one);
+  const replicas = wireReplicas(node, opened, { ...parts, paxos, heldCommits, barrier, step });
   const lockedKeys = (): number => countLockedKeys(context, registers);
   const coordinator: SerialCoordinator = new SerialCoordinator({
     ...node,
@@ -99,25 +95,53 @@ export function wireSerial(
     failedOwners: new FailedOwners(node.clock),
     noteSequence: sequenceRecorder(node, parts.peerMemory),
   });
-  registers.onLockTable = (register) => coordinator.noteLockTable(register);
+  const sample = waiterSampler(node.tasks, parts.hot.history, () => coordinator.contention());
+  registers.onLockTable = (register) => {
+    coordinator.noteLockTable(register);
+    sample();
+  };
   const added = (): number => opened.store.added.counts.tombstones;
   const upkeep = new Upkeep({ ...node, ...paxos, added, hlc, settings, coordinator });
   return {
+    ...replicas,
     coordinator,
-    replica,
     handover: (scope) => new Handover({ context, coordinator, clock: { hlc, settings } }, scope),
-    barrier: (cut) => new CutBarrier({ ...node, ...paxos, coordinator }, cut),
+    barrier,
     unsettled: async () => {
       await acceptor.open();
       return registers.unfinished();
     },
     lockedKeys,
-    start: () => followMetadata(node, paxos, upkeep),
+    start: () => {
+      followMetadata(node, paxos, upkeep);
+      replicas.snapshots.start();
+    },
     close: () => {
       coordinator.close();
       for (const queue of [commits, commitLists, lateCommitLists, heldCommits]) queue.flush();
     },
   };
+}
+
+interface ReplicaParts extends SerialParts, Pick<SerialServices, 'barrier'> {
+  readonly paxos: RangeStateParts;
+  readonly heldCommits: CommitQueue;
+  readonly step: RunStep;
+}
+
+/** Builds what serves the requests of coordinators. */
+function wireReplicas(
+  node: NodeContext,
+  { store, hlc, readiness }: OpenedNode,
+  { paxos, coordinator, recovery, heal, barrier, heldCommits, step }: ReplicaParts,
+): Pick<SerialServices, 'replica' | 'snapshots'> {
+  const shared = { ...node, ...paxos, recovery };
+  const { context } = coordinator;
+  const snapshots = new SnapshotReplica({ ...shared, context, store, heal, barrier });
+  const ranges = new RangeState(shared);
+  const execute = coordinator.executeForwarded.bind(coordinator);
+  const own = { readiness, hlc, ranges, snapshots, heldCommits, execute, step };
+  return { snapshots, replica: new SerialReplica({ ...shared, ...own }) };
 }
 
 /** Starts the upkeep once the node may store Paxos state, and drops the registers of moved ranges. */

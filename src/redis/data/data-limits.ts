@@ -21,7 +21,7 @@ export const DATA_LIMITS = {
   batchJobs: 1_024,
   /** The keys of a batch of several jobs. */
   batchKeys: 128,
-  /** A batch across partitions with more keys waits for the window, and leaves busy keys to the next. */
+  /** A batch across partitions with more keys waits for the window. */
   fewKeys: 16,
   /** The pipeline queues that write, in one listener. */
   pipelineQueues: 4,
@@ -34,7 +34,7 @@ export const DATA_LIMITS = {
   batchMs: 50,
   /** The time after which a transaction lets other connections run. */
   sliceMs: 10,
-  /** The longest wait between two batches of a contended partition. */
+  /** The wait before a batch runs again whose namespace was dropped. */
   backoffMs: 200,
   /** The longest that a busy queue waits for more commands. */
   gatherMs: 2,

@@ -1,5 +1,7 @@
-import { KvError, type ErrorCode } from '../../core/errors.js';
-import type { ClientRequest, ClientResult, SnapshotRequest } from '../../core/operations.js';
+import { expected, KvError, type ErrorCode } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import type { ClientRequest, ClientResult } from '../../core/operations.js';
+import { isConflict, type OptimisticRun } from '../../core/retry/optimistic-loop.js';
 import { unchangedSince, type KeyState, type PartitionSnapshot } from '../../core/snapshot.js';
 import type { Condition } from '../../core/transaction.js';
 import { originOf } from '../../core/version/origin.js';
@@ -48,8 +50,8 @@ import { changeBytes, replyBytes, runCommand, runJob } from './run-job.js';
 /** How a batch ended. The jobs that it did not finish had no effect, and may run again. */
 export type JobBatchEnd =
   | { readonly kind: 'read' | 'written' }
-  /** Another writer has changed a key, which is named if it is known. */
-  | { readonly kind: 'conflict'; readonly key?: Uint8Array | undefined }
+  /** Another writer has changed a key. */
+  | { readonly kind: 'conflict'; readonly error: KvError }
   /** Nothing was committed, because a client has left or a flush is running. */
   | { readonly kind: 'withdrawn' }
   /** The outcome of the commit is unknown, or only some keys were written. */
@@ -67,12 +69,11 @@ export interface JobBatchOptions {
   readonly marginMs: number;
   /** Gives the jobs their whole time again. */
   readonly noteProgress: () => void;
+  /** Fails the jobs that have too little time left for a commit. */
+  readonly prune: () => void;
   readonly mayWait: MayWait;
   readonly flushMarks: FlushMarks;
-  /** The previous batch had a conflict. */
-  readonly isContended: boolean;
-  /** Makes other writers of the batch's keys wait from its read to its commit. */
-  readonly turn: SnapshotRequest['turn'];
+  readonly run: OptimisticRun;
 }
 
 /** A job that has run, and whose result holds only if the batch commits. */
@@ -106,8 +107,6 @@ export class JobBatch {
   readonly #namespace: string;
   /** What was read, by `byteText`. */
   readonly #states = new Map<string, KeyState>();
-  /** The conditions on all that was read, if the batch holds a turn. Only those end it everywhere. */
-  #reserved: Condition[] | undefined;
   /** What was read, with the changes so far. */
   readonly #entries = new Map<string, Entry | undefined>();
   readonly #changes = new Map<string, Change>();
@@ -131,12 +130,10 @@ export class JobBatch {
       if (end !== undefined) return end;
     }
     const basis = await this.#read();
-    if (basis instanceof KvError)
-      return basis.code === 'KV_CONDITION_FAILED'
-        ? { kind: 'conflict' }
-        : { kind: 'refused', error: basis, jobs: this.#jobs };
+    if (basis instanceof KvError) return refusalOf(basis, this.#jobs);
+    if (this.#options.run.hasTurn) this.#options.prune();
     await this.#runJobs(basis);
-    if (this.#changes.size === 0) return await this.#endTurn();
+    if (this.#changes.size === 0) return { kind: 'read' };
     if (this.#options.mode === undefined) return { kind: 'needs-namespace' };
     if (this.#options.mode === 'lww') return await this.#writeEach();
     const movedMs = this.#movedOriginMs();
@@ -147,7 +144,7 @@ export class JobBatch {
 
   /** Runs the batch as one `add`, and derives the replies from the sum. Undefined if it cannot. */
   async #add(): Promise<JobBatchEnd | undefined> {
-    const addition = additionOf(this.#jobs, this.#options.isContended);
+    const addition = additionOf(this.#jobs, this.#options.run.number > 1);
     if (addition === undefined) return undefined;
     for (const job of this.#jobs) {
       if (writes(job.commands)) job.state = 'committing';
@@ -177,10 +174,10 @@ export class JobBatch {
    * checks that guess, so this returns undefined if the job has nothing to commit.
    */
   async #commitOnGuess(): Promise<JobBatchEnd | undefined> {
-    const { clock, isContended } = this.#options;
+    const { clock, run } = this.#options;
     const job = this.#jobs[0]!;
     const key = job.keys[0];
-    if (key === undefined || this.#jobs.length > 1 || isContended || !mayGuess(job))
+    if (key === undefined || this.#jobs.length > 1 || run.number > 1 || !mayGuess(job))
       return undefined;
     const guess = await job.access.guess?.(this.#namespace, key);
     if (guess === undefined) return undefined;
@@ -195,25 +192,34 @@ export class JobBatch {
     return await this.#commit();
   }
 
-  /** Reads the keys of all jobs but those that only set. A turn must cover those too. */
+  /** Reads the keys of all jobs but those that only set. */
   async #read(): Promise<KeyDraftBasis | KvError> {
-    const hasTurn = this.#options.turn !== undefined;
-    const byName = new Map<string, Uint8Array>();
-    for (const job of this.#jobs)
-      if (hasTurn || !onlySets(job)) for (const key of job.keys) byName.set(byteText(key), key);
+    const isLarge = this.#jobs[0]!.keys.length > DATA_LIMITS.keys;
+    if (isLarge && this.#options.mode === 'serial') return await this.#readInParts();
+    let byName = keysByName(this.#jobs.filter((job) => !onlySets(job)));
+    if (this.#options.run.number > 1 && mayConflict(this.#jobs)) {
+      // Two batches that set each other's reserved keys would wait until a turn runs out. So a turn
+      // covers the keys that are only set too, unless those are most.
+      const all = keysByName(this.#jobs);
+      if (all.size <= 2 * byName.size) byName = all;
+    }
     const keys = [...byName.values()];
     const snapshot = await this.#snapshotOf(keys);
-    if (snapshot instanceof KvError) return snapshot;
-    if (hasTurn && keys.length > 0)
-      this.#reserved = keys.map((key, at) => unchangedSince(key, snapshot.entries[at]!));
-    this.#purgedUntilMs = snapshot.purgedUntilMs ?? 0;
-    for (const [at, name] of [...byName.keys()].entries()) {
-      const state = snapshot.entries[at]!;
-      this.#states.set(name, state);
-      this.#entries.set(name, entryOf(state));
-      this.#bytes += name.length;
+    if (snapshot instanceof KvError) {
+      // Several jobs that read too much are halved by their queue.
+      const isAlone = this.#jobs.length === 1 && this.#options.mode === 'serial';
+      return isAlone && snapshot.code === 'KV_VALUE_TOO_LARGE'
+        ? await this.#readInParts()
+        : snapshot;
     }
+    for (const [at, name] of [...byName.keys()].entries()) this.#keep(name, snapshot.entries[at]!);
     return this.#basisAt(snapshot);
+  }
+
+  #keep(name: string, state: KeyState): void {
+    this.#states.set(name, state);
+    this.#entries.set(name, entryOf(state));
+    this.#bytes += name.length;
   }
 
   async #snapshotOf(keys: readonly Uint8Array[]): Promise<PartitionSnapshot | KvError> {
@@ -235,33 +241,56 @@ export class JobBatch {
     return { entries, ...local };
   }
 
-  /** Several jobs that read too much are halved by their queue. A single one reads in parts. */
-  async #readAtOnce(
+  #readAtOnce(
     keys: readonly Uint8Array[],
     keysOnly: boolean,
+    token?: string,
   ): Promise<PartitionSnapshot | KvError> {
-    const { turn, isContended, noteProgress } = this.#options;
-    const read = async (
-      some: readonly Uint8Array[],
-      onlyKeys: boolean,
-    ): Promise<PartitionSnapshot | KvError> =>
-      snapshotIn(
-        await this.#execute({ turn, ...snapshotRequest(this.#namespace, some, onlyKeys) }),
-      );
-    const whole = await read(keys, keysOnly);
-    const isTooLarge = whole instanceof KvError && whole.code === 'KV_VALUE_TOO_LARGE';
-    if (!isTooLarge || this.#jobs.length > 1) return whole;
-    this.#replies = new Map();
-    const job = this.#jobs[0]!;
-    // Each part has the whole timeout, but only once, so that conflicts cannot keep a job alive.
-    const readPart: typeof read = (some, onlyKeys) => {
-      if (!isContended && job.abandoned?.aborted !== true) noteProgress();
-      return read(some, onlyKeys);
-    };
-    return await readInParts(job, readPart, this.#replies);
+    return this.#options.run.read(
+      keys,
+      mayConflict(this.#jobs),
+      async ({ keys: sent, turn }, maxMs) => {
+        const request = { turn, token, ...snapshotRequest(this.#namespace, sent, keysOnly) };
+        return snapshotIn(await this.#execute(request, { maxMs }));
+      },
+    );
   }
 
-  #basisAt({ nowMs, defaultTtlMs }: Omit<PartitionSnapshot, 'entries'>): KeyDraftBasis {
+  async #readInParts(): Promise<KeyDraftBasis | KvError> {
+    const { clock, run, noteProgress } = this.#options;
+    const job = this.#jobs[0]!;
+    const { access, namespace } = job;
+    // Opening a snapshot involves all nodes, so only busy keys get one. Without it, the job reads twice again.
+    const lease =
+      run.number > 1 && !writes(job.commands)
+        ? await access
+            .lease({ action: 'open', namespace, token: '' }, LIMITS.requestMs)
+            .catch(expected)
+        : undefined;
+    const token = lease instanceof KvError ? undefined : lease?.token;
+    const last = await readInParts(job, {
+      clock,
+      isOneMoment: token !== undefined,
+      read: (keys, keysOnly) => {
+        // Each part has the whole timeout, unless conflicts could then keep a job alive.
+        const mayGoOn = run.number === 1 || token !== undefined;
+        if (mayGoOn && job.abandoned?.aborted !== true) noteProgress();
+        return this.#readAtOnce(keys, keysOnly, token);
+      },
+      keep: (name, state) => this.#keep(name, state),
+      replies: (this.#replies = new Map<KeyCommand, Reply>()),
+    });
+    if (token !== undefined)
+      void access.lease({ action: 'close', namespace, token }, LIMITS.requestMs).catch(expected);
+    return last instanceof KvError ? last : this.#basisAt(last);
+  }
+
+  #basisAt({
+    nowMs,
+    defaultTtlMs,
+    purgedUntilMs = 0,
+  }: Omit<PartitionSnapshot, 'entries'>): KeyDraftBasis {
+    this.#purgedUntilMs = purgedUntilMs;
     return { nowMs, defaultTtlMs, entries: this.#entries };
   }
 
@@ -335,17 +364,16 @@ export class JobBatch {
 
   /** Deletes the old content that was read, as the running flush would. The jobs then run again. */
   async #flush(cutMs: number): Promise<JobBatchEnd> {
-    const conditions = this.#reserved ?? this.#conditions();
+    const conditions = this.#conditions();
     const deletes = conditions
       .filter(({ key }) => originIn(this.#states.get(byteText(key))) <= cutMs)
       .map(({ key }) => ({ kind: 'delete', key }) as const);
     const jobs = this.#withdraw();
-    const result = await this.#execute(
-      transactRequest(this.#namespace, { conditions, writes: deletes }, this.#options.turn?.age),
-    );
+    const commit = this.#options.run.commitOf({ conditions, writes: deletes });
+    const result = await this.#execute(transactRequest(this.#namespace, commit));
     if (!(result instanceof KvError)) return WITHDRAWN;
-    if (result.code === 'KV_CONDITION_FAILED') return { kind: 'conflict' };
-    return { kind: 'refused', error: new KvError(result.code, result.message), jobs };
+    // Whatever became of the deletes, the jobs have written nothing.
+    return refusalOf(new KvError(result.code, result.message), jobs);
   }
 
   /** The jobs whose changes the batch commits. */
@@ -370,17 +398,16 @@ export class JobBatch {
     const signals = new Set<AbortSignal>();
     for (const { abandoned } of this.#writers())
       if (abandoned !== undefined) signals.add(abandoned);
-    const conditions = this.#reserved ?? this.#conditions();
     const changes = [...this.#changes.values()];
+    const commit = this.#options.run.commitOf({
+      conditions: this.#conditions(),
+      writes: changes.map(transactionWriteOf),
+    });
     const result = await this.#execute(
-      conditions.length === 0 && changes.length === 1
+      commit.conditions.length === 0 && changes.length === 1
         ? writeRequest(this.#namespace, changes[0]!)
-        : transactRequest(
-            this.#namespace,
-            { conditions, writes: changes.map(transactionWriteOf) },
-            this.#options.turn?.age,
-          ),
-      signals,
+        : transactRequest(this.#namespace, commit),
+      { signals },
     );
     if (!(result instanceof KvError)) return this.#succeed();
     const isCancelled = result.outcome === 'not_applied' && this.#isStale();
@@ -391,17 +418,6 @@ export class JobBatch {
   #giveUp(): JobBatchEnd {
     this.#withdraw();
     return WITHDRAWN;
-  }
-
-  /** Ends a batch that writes nothing. If its turn cannot be given back, that runs out by itself. */
-  async #endTurn(): Promise<JobBatchEnd> {
-    const { turn } = this.#options;
-    const conditions = this.#reserved;
-    if (turn !== undefined && conditions !== undefined) {
-      const request = transactRequest(this.#namespace, { conditions, writes: [] }, turn.age);
-      await execute(this.#jobs[0]!.access, request, { remainingMs: turn.holdMs });
-    }
-    return { kind: 'read' };
   }
 
   /** Requires that every key that a provisional result may depend on is as it was read. */
@@ -437,12 +453,7 @@ export class JobBatch {
   }
 
   #failCommit(error: KvError): JobBatchEnd {
-    if (error.outcome === 'not_applied') {
-      const writers = this.#withdraw();
-      if (error.code === 'KV_CONDITION_FAILED')
-        return { kind: 'conflict', key: error.condition?.key };
-      return { kind: 'refused', error, jobs: writers };
-    }
+    if (error.outcome === 'not_applied') return refusalOf(error, this.#withdraw());
     // A job without writes cannot run again either: it could see a later write of its connection.
     const unanswered = new KvError(
       'KV_UNAVAILABLE',
@@ -455,17 +466,31 @@ export class JobBatch {
 
   async #execute(
     request: ClientRequest,
-    signals?: Iterable<AbortSignal>,
+    { signals, maxMs = Infinity }: { signals?: Iterable<AbortSignal>; maxMs?: number } = {},
   ): Promise<ClientResult | KvError> {
     // The access of a finished job may be closed.
     const job = this.#jobs.findLast(isOpen);
     const { marginMs, clock, mayWait } = this.#options;
-    const remainingMs =
-      this.#jobs[this.#jobs.length - 1]!.deadlineMs - marginMs - clock.monotonicMs();
+    const leftMs = this.#jobs[this.#jobs.length - 1]!.deadlineMs - marginMs - clock.monotonicMs();
+    const remainingMs = Math.min(leftMs, maxMs);
     if (job !== undefined && remainingMs > 0)
       return await execute(job.access, request, { remainingMs, mayWait, signals });
     return new KvError('KV_UNAVAILABLE', 'the command timed out before it was sent');
   }
+}
+
+function refusalOf(error: KvError, jobs: readonly Job[]): JobBatchEnd {
+  return isConflict(error) ? { kind: 'conflict', error } : { kind: 'refused', error, jobs };
+}
+
+function keysByName(jobs: readonly Job[]): Map<string, Uint8Array> {
+  const byName = new Map<string, Uint8Array>();
+  for (const { keys } of jobs) for (const key of keys) byName.set(byteText(key), key);
+  return byName;
+}
+
+function mayConflict(jobs: readonly Job[]): boolean {
+  return jobs.some(({ commands }) => writes(commands)) && !jobs.every(onlySets);
 }
 
 /** A read needs no commit if it runs before all writes. It may pass those of other connections. */

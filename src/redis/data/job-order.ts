@@ -1,9 +1,8 @@
 import { KvError } from '../../core/errors.js';
-import { byteText } from '../../stdx/byte-text.js';
 import { FifoQueue } from '../../stdx/fifo-queue.js';
 import { DATA_LIMITS } from './data-limits.js';
 import type { JobQueues, QueueSet } from './job-queues.js';
-import { finish, jobOf, type Job, type JobContent, type Target } from './job.js';
+import { finish, jobOf, keyLimit, type Job, type JobContent, type Target } from './job.js';
 import { isSameName, type QueueName } from './queue-name.js';
 import type { WindowShare } from './window-share.js';
 
@@ -116,13 +115,11 @@ export class JobOrder {
   /** Starts the waiting jobs that fit one batch, if they would otherwise need several queues. */
   #startPipeline({ set }: JobRoute): boolean {
     if (!set.isOrdered || this.#waiting.size <= FEW_QUEUES) return false;
-    const keys = new Set<string>();
     const jobs: Job[] = [];
     const names: QueueName[] = [];
+    const fits = keyLimit(DATA_LIMITS.batchKeys);
     for (const { job, route } of this.#waiting) {
-      if (route.set !== set) break;
-      for (const key of job.keys) keys.add(byteText(key));
-      if (keys.size > DATA_LIMITS.batchKeys) break;
+      if (route.set !== set || !fits(job)) break;
       const last = names.at(-1);
       if (last === undefined || !isSameName(last, route.name)) names.push(route.name);
       jobs.push(job);

@@ -1,11 +1,12 @@
 import { asKvError, KvError, type ErrorCode } from '../../core/errors.js';
 import type { NamespaceMode } from '../../core/metadata/cluster-metadata.js';
+import { resultValueBytes, type ClientRequest, type ClientResult } from '../../core/operations.js';
 import {
-  resultValueBytes,
-  type ClientRequest,
-  type ClientResult,
-  type SnapshotRequest,
-} from '../../core/operations.js';
+  COMMIT_SHARE,
+  runOptimistically,
+  type OptimisticCaller,
+  type OptimisticRun,
+} from '../../core/retry/optimistic-loop.js';
 import type { MayWait } from '../../env/caller-access.js';
 import type { Clock, Timer } from '../../env/clock.js';
 import type { Counter } from '../../env/metrics.js';
@@ -18,9 +19,9 @@ import { stringReply, unconditionalEntryOf } from './commands/strings.js';
 import { DATA_LIMITS } from './data-limits.js';
 import type { FlushMarks } from './flush-mark.js';
 import { JobBatch, type JobBatchEnd } from './job-batch.js';
-import { finish, isOpen, onlySets, staleRefusal, tooManyKeys, writes, type Job } from './job.js';
+import { finish, isOpen, keyLimit, staleRefusal, tooManyKeys, writes, type Job } from './job.js';
 import type { QueueName } from './queue-name.js';
-import { execute, readRequest, writeRequest, wrongMode } from './requests.js';
+import { execute, readRequest, transactRequest, writeRequest, wrongMode } from './requests.js';
 import type { Claim, Release } from './window-share.js';
 
 /** What a queue needs. The queues of one listener differ only in `kind` and `timeoutMs`. */
@@ -52,8 +53,6 @@ const OUTAGES = new Set<ErrorCode>([
 ]);
 /** A request ends this share of the timeout before its jobs, so that they get its exact error. */
 const REQUEST_MARGIN = 0.02;
-/** A job with a smaller share of its time left does not start, since its outcome could be unknown. */
-const START_MARGIN = 0.1;
 /** A batch that takes a larger share of the timeout does not count as progress, unless the process is starved. */
 const SLOW_BATCH = 0.25;
 /** After a write, a queue waits this share of the batch's time for the next commands of its clients. */
@@ -64,12 +63,8 @@ const SHORT_WAIT_SHARE = 1 / 3;
 const PROMPT_REFUSAL = 0.75;
 /** A script that has asked for keys so often fails once it has less than this share of its time left. */
 const DISCOVERIES = { count: 8, leftShare: 1 / 3 };
-/** Each conflict makes the next turn longer by this, plus twice the time of the batch. */
-const TURN_MS = 100;
-const TURN_MAX_MS = 1_000;
 /** What each key of a batch across partitions counts in the window: as much as a small operation. */
 const KEY_BYTES = 8 * 1024;
-const BUSY_KEYS = 8;
 
 /** Runs jobs of one identity and namespace in their order, one batch at a time. */
 export class JobQueue {
@@ -81,11 +76,8 @@ export class JobQueue {
   #timer: Timer | undefined;
   /** Halved after a refusal, until the job that causes it runs alone. */
   #batchJobs: number = DATA_LIMITS.batchJobs;
-  /** The keys that have lately caused conflicts across partitions, by `byteText`. */
-  #busyKeys: readonly string[] = [];
-  /** Consecutive conflicts, and the turn that the next batch takes because of them. */
-  #conflicts = 0;
-  #turn: SnapshotRequest['turn'];
+  /** Whether the last batch that got an answer had a conflict. */
+  #isContended = false;
   /** When a job last failed for lack of replicas. */
   #outageMs = -Infinity;
   #isModeStale = false;
@@ -141,7 +133,7 @@ export class JobQueue {
     const sinceMs = this.#waitingSinceMs;
     this.#claim = this.#waitingSinceMs = undefined;
     const leftMs = sinceMs === undefined ? timeoutMs : this.#endWait(sinceMs);
-    const mayGoDirect = !isResumed && this.#jobs.length === 1 && leftMs > START_MARGIN * timeoutMs;
+    const mayGoDirect = !isResumed && this.#jobs.length === 1 && leftMs > COMMIT_SHARE * timeoutMs;
     const request =
       mayGoDirect && staleRefusal(job) === undefined ? directRequestOf(job) : undefined;
     if (request === undefined) return void this.#runBatch(release);
@@ -171,13 +163,15 @@ export class JobQueue {
 
   /** Says for how long jobs wait for missing replicas. Those that hold up others wait less, and only once. */
   #mayWait(jobs: readonly Job[], startMs: number): MayWait {
+    let wasAlone = false;
     return (retryMs, mayHaveApplied) => {
       const { replicaWaitMs, kind } = this.#parts;
+      wasAlone ||= isAlone(jobs);
       // In the queue of one partition, the other jobs lack the same replicas.
       const holdsUpOthers =
         (kind !== 'one-partition' && this.#jobs.length > 1) ||
         jobs.some(({ connection }) => connection.openJobs > 1);
-      if (mayHaveApplied || !holdsUpOthers)
+      if (mayHaveApplied || wasAlone || !holdsUpOthers)
         return retryMs < startMs + DATA_LIMITS.replicaWaitShare * replicaWaitMs;
       const hasWaited = [this.#outageMs, ...jobs.map(({ connection }) => connection.outageMs)].some(
         (ms) => ms > startMs - replicaWaitMs,
@@ -188,7 +182,7 @@ export class JobQueue {
 
   /** Notes jobs that fail. A prompt refusal for missing replicas counts as progress, as a success does. */
   #noteRefusal({ code }: KvError, jobs: readonly Job[], startMs: number): void {
-    if (code !== 'KV_UNAVAILABLE') return;
+    if (code !== 'KV_UNAVAILABLE' || isAlone(jobs)) return;
     const { clock, replicaWaitMs } = this.#parts;
     const nowMs = (this.#outageMs = clock.monotonicMs());
     for (const { connection } of jobs) connection.outageMs = nowMs;
@@ -214,27 +208,47 @@ export class JobQueue {
 
   async #runBatch(release: Release): Promise<void> {
     this.#prune();
-    // Jobs that arrive from here on wait for the next batch, whose read starts after them.
-    const waiting = this.#jobs.slice(0, this.#batchJobs);
-    if (waiting.length > 0) {
-      this.#clearTimer();
-      this.#setTimer(waiting[0]!);
-      try {
-        await this.#attempt(waiting);
-      } catch (thrown) {
-        const error = asKvError(thrown);
-        for (const job of waiting)
-          finish(job, job.state === 'committing' ? uncertain(error) : error);
-      }
-    }
+    const hasJobs = this.#jobs.length > 0;
+    if (hasJobs)
+      await runOptimistically(this.#callerOf(this.#jobs[0]!), (run) => this.#runOnce(run));
     this.#continue();
-    if (waiting.length > 0) {
+    if (hasJobs) {
       release();
       return;
     }
     // Thousands of jobs may fail in a row, and on a starved process that would count as a pause.
     if (this.#parts.pauses?.isStarved === true) this.#parts.clock.after(0, () => release('unused'));
     else release('unused');
+  }
+
+  #callerOf({ access, namespace }: Job): OptimisticCaller {
+    const { clock, random, timeoutMs } = this.#parts;
+    return {
+      clock,
+      random,
+      time: () => ({ timeoutMs, deadlineMs: this.#jobs.at(-1)?.deadlineMs ?? 0 }),
+      giveBack: (commit, remainingMs) =>
+        execute(this.#jobs.findLast(isOpen)?.access ?? access, transactRequest(namespace, commit), {
+          remainingMs,
+        }),
+    };
+  }
+
+  /** Runs the jobs at the front of the queue. Returns their conflict, if they had one. */
+  async #runOnce(run: OptimisticRun): Promise<KvError | undefined> {
+    if (run.number > 1) this.#prune();
+    // Jobs that arrive from here on wait for the next batch, whose read starts after them.
+    const waiting = this.#jobs.slice(0, this.#batchJobs);
+    if (waiting.length === 0) return undefined;
+    this.#clearTimer();
+    this.#setTimer(waiting[0]!);
+    try {
+      return await this.#attempt(waiting, run);
+    } catch (thrown) {
+      const error = asKvError(thrown);
+      for (const job of waiting) finish(job, job.state === 'committing' ? uncertain(error) : error);
+      return undefined;
+    }
   }
 
   #continue(): void {
@@ -252,14 +266,15 @@ export class JobQueue {
   /** Removes finished jobs, and those that must not start here. */
   #prune(): void {
     const { clock, timeoutMs } = this.#parts;
-    const earliestMs = clock.monotonicMs() + START_MARGIN * timeoutMs;
+    const earliestMs = clock.monotonicMs() + COMMIT_SHARE * timeoutMs;
     // A reply can add jobs to the array, and the loop visits those too.
     for (const job of this.#jobs) {
       if (!isOpen(job)) continue;
       const stale = staleRefusal(job);
       if (stale !== undefined) finish(job, stale);
       else if (job.deadlineMs < earliestMs) finish(job, this.#timeoutOf(job));
-      else if (job.keys.length > DATA_LIMITS.keys) finish(job, tooManyKeys());
+      else if (job.keys.length > DATA_LIMITS.keys && writes(job.commands))
+        finish(job, tooManyKeys());
       else if (job.access.ended.aborted)
         finish(job, new KvError('KV_FORBIDDEN', 'the login is no longer accepted; log in again'));
     }
@@ -267,7 +282,7 @@ export class JobQueue {
   }
 
   /** @throws KvError if the namespace cannot be looked up */
-  async #attempt(waiting: readonly Job[]): Promise<void> {
+  async #attempt(waiting: readonly Job[], run: OptimisticRun): Promise<KvError | undefined> {
     const { clock, timeoutMs, batches, flushMarks } = this.#parts;
     const { access, namespace } = waiting[0]!;
     const mode =
@@ -278,35 +293,40 @@ export class JobQueue {
       const refusal = modeRefusal(job, mode);
       if (refusal !== undefined) finish(job, refusal);
     }
-    const jobs = leadingJobs(waiting.filter(isOpen), mode, this.#busyKeys);
-    if (jobs.length === 0 || mode === 'siblings') return;
+    const jobs = leadingJobs(waiting.filter(isOpen), mode);
+    if (jobs.length === 0 || mode === 'siblings') return undefined;
     batches.inc();
     const startMs = clock.monotonicMs();
-    const isContended = this.#conflicts > 0;
-    const turn = isContended && mode === 'serial' && mayConflict(jobs) ? this.#turn : undefined;
     const mayWait = this.#mayWait(jobs, startMs);
     const marginMs = REQUEST_MARGIN * timeoutMs;
     const noteProgress = (): void => this.#extendDeadlines(0);
-    const options = { clock, mode, marginMs, noteProgress, mayWait, flushMarks, isContended, turn };
+    const prune = (): void => this.#prune();
+    const options = { clock, mode, marginMs, noteProgress, prune, mayWait, flushMarks, run };
     const keysBefore = keyCountOf(jobs);
     const end = await new JobBatch(jobs, options).run();
     if (keyCountOf(jobs) > keysBefore) this.#noteDiscovery(jobs, keysBefore);
-    if (end.kind === 'needs-namespace') {
-      await this.#createNamespace(jobs);
-      return;
-    }
-    const tookMs = Math.max(1, clock.monotonicMs() - startMs);
+    if (end.kind === 'needs-namespace') await this.#createNamespace(jobs);
+    else if (end.kind === 'refused') await this.#handleRefusal(end, startMs);
+    else if (end.kind === 'conflict') return this.#noteConflict(end.error);
+    else if (end.kind !== 'withdrawn') await this.#noteEnd(end, jobs, startMs);
+    return undefined;
+  }
+
+  #noteConflict(error: KvError): KvError {
+    this.#parts.conflicts.inc();
+    this.#isContended = true;
+    return error;
+  }
+
+  async #noteEnd({ kind }: JobBatchEnd, jobs: readonly Job[], startMs: number): Promise<void> {
+    const tookMs = Math.max(1, this.#parts.clock.monotonicMs() - startMs);
     const answered = jobs.filter((job) => !isOpen(job)).length;
-    const hasWritten = end.kind === 'written';
-    if ((hasWritten || end.kind === 'read') && answered > 0) this.#extendDeadlines(tookMs);
-    const waitMs =
-      end.kind === 'refused'
-        ? await this.#handleRefusal(end, startMs)
-        : this.#waitAfter(end, tookMs);
-    if (waitMs > 0 && this.#jobs.some(isOpen)) await this.#pause(waitMs, Infinity);
+    this.#isContended = false;
+    this.#batchJobs = Math.min(2 * this.#batchJobs, DATA_LIMITS.batchJobs);
+    if (kind !== 'failed' && answered > 0) this.#extendDeadlines(tookMs);
     // Busy clients send their next commands at once. Those would just miss the next batch, and each
     // command would take the time of two.
-    else if (hasWritten && answered > 1)
+    if (kind === 'written' && answered > 1)
       await this.#pause(Math.min(GATHER_SHARE * tookMs, DATA_LIMITS.gatherMs), answered);
   }
 
@@ -351,37 +371,6 @@ export class JobQueue {
     }
   }
 
-  /** Acts on the end of a batch that was not refused, and returns the time until the next one. */
-  #waitAfter(end: JobBatchEnd, tookMs: number): number {
-    const { random, conflicts, kind } = this.#parts;
-    if (end.kind === 'withdrawn') return 0;
-    if (end.kind !== 'conflict') {
-      this.#conflicts = 0;
-      this.#turn = undefined;
-      this.#batchJobs = Math.min(2 * this.#batchJobs, DATA_LIMITS.batchJobs);
-      return 0;
-    }
-    conflicts.inc();
-    this.#conflicts += 1;
-    if (kind === 'cross-partition' && end.key !== undefined)
-      this.#busyKeys = [byteText(end.key), ...this.#busyKeys].slice(0, BUSY_KEYS);
-    this.#askForTurn(tookMs);
-    if (this.#conflicts === 1) return 0;
-    // The wait shrinks, so that the listener that has lost most often is the first to try again.
-    return (Math.min(tookMs, DATA_LIMITS.backoffMs) * random.nextFloat()) / this.#conflicts;
-  }
-
-  /** The age stays until a batch gets through, so that the longest waiter is served first. */
-  #askForTurn(tookMs: number): void {
-    const { clock, random } = this.#parts;
-    const ms = Math.floor(clock.wallMs());
-    const { age, holdMs } = this.#turn ?? {
-      age: { ms, logical: 0, writerHi: random.nextU32(), writerLo: random.nextU32() },
-      holdMs: 0,
-    };
-    this.#turn = { age, holdMs: Math.min(TURN_MAX_MS, Math.ceil(holdMs + TURN_MS + 2 * tookMs)) };
-  }
-
   /**
    * The time of a job counts from its start, so a long queue that moves does not time out. In an
    * outage it does not move, and all its jobs fail within one timeout. A draining listener extends
@@ -395,14 +384,15 @@ export class JobQueue {
     for (const job of this.#jobs) job.deadlineMs = deadlineMs;
   }
 
-  /** Fails the jobs that cause a refusal, or halves their batch to find them. Returns the time until the next batch. */
-  async #handleRefusal(end: JobBatchEnd & { kind: 'refused' }, startMs: number): Promise<number> {
+  /** Fails the jobs that cause a refusal, or halves their batch to find them. */
+  async #handleRefusal(end: JobBatchEnd & { kind: 'refused' }, startMs: number): Promise<void> {
     const { error } = end;
     const jobs = end.jobs.filter(isOpen);
-    if (jobs.length === 0) return 0;
+    if (jobs.length === 0) return;
     if (isDropped(error)) {
       this.#isModeStale = true;
-      return DATA_LIMITS.backoffMs;
+      await this.#pause(DATA_LIMITS.backoffMs, Infinity);
+      return;
     }
     const mayBePartial = error.code === 'KV_UNAVAILABLE' && this.#parts.kind !== 'one-partition';
     let failures = new Map<Job, KvError>();
@@ -412,7 +402,6 @@ export class JobQueue {
     if (failures.size === 0) this.#batchJobs = Math.ceil(jobs.length / 2);
     else this.#noteRefusal(error, [...failures.keys()], startMs);
     for (const [job, failure] of failures) finish(job, failure);
-    return 0;
   }
 
   /** Makes sure that a timer runs. Deadlines rise along the queue, so one timer serves all jobs. */
@@ -435,7 +424,7 @@ export class JobQueue {
       );
     const late = (code: ErrorCode, cause: string): KvError =>
       new KvError(code, `the command could not run within ${timeout}: ${cause}`);
-    if (this.#conflicts > 0) return late('KV_CONTENDED', 'other clients kept changing its keys');
+    if (this.#isContended) return late('KV_CONTENDED', 'other clients kept changing its keys');
     return late(
       'KV_UNAVAILABLE',
       discoveries > 0
@@ -443,6 +432,11 @@ export class JobQueue {
         : 'the replicas, or earlier commands, were too slow',
     );
   }
+}
+
+/** On a node that is alone, the jobs behind could not succeed either, so an early failure helps nobody. */
+function isAlone(jobs: readonly Job[]): boolean {
+  return jobs[0]?.access.isAlone?.() === true;
 }
 
 /** Returns the one request that runs a job, if it is a GET or an unconditional SET. */
@@ -496,35 +490,13 @@ function valueIn({ found, value }: ClientResult & { kind: 'read' }): Uint8Array 
   return found ? (value ?? new Uint8Array(0)) : undefined;
 }
 
-function mayConflict(jobs: readonly Job[]): boolean {
-  return jobs.some(({ commands }) => writes(commands)) && !jobs.every(onlySets);
-}
-
-/**
- * Returns the jobs from the front of the queue that fit one batch. A busy key must not make many
- * others run again, or be held for their time, so a large batch has it in all its jobs or in none.
- */
-function leadingJobs(
-  jobs: readonly Job[],
-  mode: NamespaceMode | undefined,
-  busyKeys: readonly string[],
-): readonly Job[] {
+/** Returns the jobs from the front of the queue that fit one batch. */
+function leadingJobs(jobs: readonly Job[], mode: NamespaceMode | undefined): readonly Job[] {
   if (jobs.length < 2) return jobs;
   // Without transactions, the order of two keys holds only if one request follows the other.
-  const keysMax = mode === 'lww' ? 1 : DATA_LIMITS.batchKeys;
-  const names = new Set<string>();
-  let end = jobs.findIndex(({ keys }, at) => {
-    for (const key of keys) names.add(byteText(key));
-    return at > 0 && names.size > keysMax;
-  });
-  if (end < 0) end = jobs.length;
-  if (busyKeys.length === 0 || names.size <= DATA_LIMITS.fewKeys) return jobs.slice(0, end);
-  const isBusy = ({ keys }: Job): boolean => keys.some((key) => busyKeys.includes(byteText(key)));
-  const startsBusy = isBusy(jobs[0]!);
-  return jobs.slice(
-    0,
-    jobs.findIndex((_, at) => at === end - 1 || isBusy(jobs[at + 1]!) !== startsBusy) + 1,
-  );
+  const fits = keyLimit(mode === 'lww' ? 1 : DATA_LIMITS.batchKeys);
+  const end = jobs.findIndex((job) => !fits(job));
+  return end < 0 ? jobs : jobs.slice(0, Math.max(1, end));
 }
 
 function modeRefusal(job: Job, mode: NamespaceMode | undefined): KvError | undefined {

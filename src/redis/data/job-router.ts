@@ -4,7 +4,7 @@ import { DATA_LIMITS } from './data-limits.js';
 import { failureReply } from './failure-reply.js';
 import { JobOrder } from './job-order.js';
 import type { JobQueues, QueueSet } from './job-queues.js';
-import { distinct, tooManyKeys, type JobContent, type Target } from './job.js';
+import { distinct, tooManyKeys, writes, type JobContent, type Target } from './job.js';
 import { queueNameOf } from './queue-name.js';
 import { SplitCommand } from './split.js';
 import type { WindowShare } from './window-share.js';
@@ -70,12 +70,15 @@ export class JobRouter {
   }
 }
 
-/** Returns the distinct keys, or undefined if there are too many. One command counts its repeats too. */
+/** Returns the keys of a job, or undefined if it writes and has too many. One command counts its repeats too. */
 function keysOfWork({ commands, watched }: Work): readonly Uint8Array[] | undefined {
-  if (commands.some(({ keys }) => keys.length > DATA_LIMITS.keys)) return undefined;
-  if (watched === undefined) return distinct(commands[0]!.keys);
-  const all = watched.map(({ key }) => key);
-  for (const { keys } of commands) for (const key of keys) all.push(key);
-  const keys = distinct(all);
-  return keys.length > DATA_LIMITS.keys ? undefined : keys;
+  let all = commands[0]?.keys ?? [];
+  if (watched !== undefined) {
+    const joined = watched.map(({ key }) => key);
+    for (const { keys } of commands) for (const key of keys) joined.push(key);
+    all = joined;
+  }
+  const keys = commands.some((one) => one.keys.length > DATA_LIMITS.keys) ? all : distinct(all);
+  if (keys.length <= DATA_LIMITS.keys) return keys;
+  return writes(commands) ? undefined : all;
 }

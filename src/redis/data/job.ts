@@ -52,7 +52,7 @@ export interface Job extends Target {
   /** The jobs of one connection keep their order. */
   readonly connection: WindowShare;
   readonly commands: readonly KeyCommand[];
-  /** The distinct keys of the commands, and the watched ones. A script may add more. */
+  /** The distinct keys of the commands, and the watched ones. A script may add more. Those of a large read may repeat. */
   keys: readonly Uint8Array[];
   /** Undefined unless the job comes from EXEC, which needs serial mode. */
   readonly watched: readonly WatchedKey[] | undefined;
@@ -127,6 +127,13 @@ export function distinct(keys: readonly Uint8Array[]): readonly Uint8Array[] {
   return [...byName.values()];
 }
 
+/** Returns a function that takes one job after another, and says whether they have at most so many keys together. */
+export function keyLimit(keysMax: number): (job: Job) => boolean {
+  const names = new Set<string>();
+  return ({ keys }) =>
+    keys.length <= keysMax && keys.every((key) => names.add(byteText(key)).size <= keysMax);
+}
+
 export function jobOf(
   { access, namespace, staleness, abandoned }: Target,
   { commands, keys, watched, done }: JobContent,
@@ -175,6 +182,6 @@ export function isOpen(job: Job): boolean {
 export function tooManyKeys(): KvError {
   return new KvError(
     'KV_USAGE',
-    `a command, transaction or script can use at most ${DATA_LIMITS.keys} keys; send fewer at a time, or send a pipeline without MULTI`,
+    `a command or transaction that writes, a script or WATCH can use at most ${DATA_LIMITS.keys} keys; send fewer at a time, or send a pipeline without MULTI`,
   );
 }

@@ -15,6 +15,7 @@ export type QueueName =
 
 export function queueNameOf(keys: readonly Uint8Array[], connection: number): QueueName {
   if (keys.length === 0) return { kind: 'keyless', id: connection };
+  if (keys.length > DATA_LIMITS.keys) return { kind: 'large', id: DATA_LIMITS.keys };
   const first = partitionOf(keys[0]!);
   if (keys.length === 1 || keys.every((key) => equalBytes(partitionOf(key), first)))
     return { kind: 'one-partition', id: byteText(first) };

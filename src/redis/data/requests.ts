@@ -1,8 +1,8 @@
 import { KvError } from '../../core/errors.js';
 import type { ClientRequest, ClientResult, SnapshotRequest } from '../../core/operations.js';
+import type { OptimisticCommit } from '../../core/retry/optimistic-loop.js';
 import type { PartitionSnapshot } from '../../core/snapshot.js';
-import { firstKeyOf, type Transaction, type TransactionWrite } from '../../core/transaction.js';
-import type { Version } from '../../core/version/version.js';
+import { firstKeyOf, type TransactionWrite } from '../../core/transaction.js';
 import type { CallerAccess, MayWait } from '../../env/caller-access.js';
 import { assert } from '../../stdx/assert.js';
 import { onAbort } from '../../stdx/on-abort.js';
@@ -33,11 +33,7 @@ export function writeRequest(namespace: string, { key, entry }: Change): ClientR
   return { namespace, level: '', trace: false, version: undefined, ...putOf(key, entry) };
 }
 
-export function transactRequest(
-  namespace: string,
-  transaction: Transaction,
-  turn?: Version,
-): ClientRequest {
+export function transactRequest(namespace: string, transaction: OptimisticCommit): ClientRequest {
   return {
     kind: 'transact',
     namespace,
@@ -46,7 +42,6 @@ export function transactRequest(
     trace: false,
     version: undefined,
     id: undefined,
-    turn,
     ...transaction,
   };
 }

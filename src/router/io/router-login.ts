@@ -37,6 +37,10 @@ function accessOf(security: RouterSecurity, router: Router, caller: RouterCaller
       retryRead(context, remainingMs, (ms) =>
         router.scan({ ...request, caller: caller.routed }, ms),
       ),
+    lease: (request, remainingMs) =>
+      retryRead(context, remainingMs, (ms) =>
+        router.lease({ ...request, caller: caller.routed }, ms),
+      ),
     refusal: (action, namespace) => caller.refusalOf(action, namespace),
     mayRead: (namespace) => caller.mayRead(namespace),
     idOf: (namespace) => namespaceIdIn(router.slow.namespaces, namespace),

@@ -2,6 +2,7 @@ import { canonicalLevel } from '../../core/consistency-level.js';
 import type { DirectPart, Fallback } from '../../core/direct.js';
 import { payloadBytes, type ClientRequest } from '../../core/operations.js';
 import type { ClaimedCaller } from '../../core/security/routed-caller.js';
+import { conditionCount } from '../../core/transaction.js';
 import type { Version } from '../../core/version/version.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import { BadFrame } from './bad-frame.js';
@@ -84,7 +85,7 @@ export function clientOpBytes(request: ClientRequest): number {
   if (request.kind === 'snapshot') return bytes + PART_BYTES * (request.keys.length + 1);
   if (request.kind !== 'transact') return bytes;
   const { conditions, writes, id = '' } = request;
-  return bytes + PART_BYTES * (conditions.length + writes.length + 1) + 3 * id.length;
+  return bytes + PART_BYTES * (conditionCount(conditions) + writes.length + 1) + 3 * id.length;
 }
 
 /** Appends the operation to a ClientFrame. */

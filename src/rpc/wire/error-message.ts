@@ -45,6 +45,7 @@ export function errorToMessage(error: KvError): ErrorMessage {
     subject: error.subject,
     brief: error.brief,
     highestBoot: error.highestBoot,
+    isFinal: error.isFinal,
     loading: error instanceof NodeLoading ? error.progress : undefined,
   };
 }
@@ -77,9 +78,9 @@ export function errorFromMessage(message: ErrorMessage): KvError {
 
 /** A reason from a later release counts as none. */
 function factsIn(message: ErrorMessage): ErrorFacts {
-  const { subject, brief, highestBoot } = message;
+  const { subject, brief, highestBoot, isFinal } = message;
   const reason = ERROR_REASONS.find((one) => one === message.reason);
-  return { reason, subject, brief, highestBoot };
+  return { reason, subject, brief, highestBoot, isFinal };
 }
 
 /** Encodes an Error message for a trailer. It halves the lists and the text until the error fits. */

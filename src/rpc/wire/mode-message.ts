@@ -1,10 +1,15 @@
-import { badUsage, type KvError } from '../../core/errors.js';
+import { appendedKeys } from '../../core/append.js';
+import { badUsage, KvError } from '../../core/errors.js';
 import type {
+  ClientRequest,
   ClientResult,
   Sibling,
   SnapshotRequest,
   TransactRequest,
 } from '../../core/operations.js';
+import { byKey, rangeOfFilter, type RangeCondition } from '../../core/range-condition.js';
+import { partitionOf } from '../../core/ring/token.js';
+import { checkedFilter } from '../../core/scan/scan-filter.js';
 import type { PartitionSnapshot } from '../../core/snapshot.js';
 import {
   COMPARISONS,
@@ -21,13 +26,17 @@ import {
   SnapshotQuery,
   Transaction,
   type Condition as ConditionMessage,
+  type KeyRange,
   type SerialResult,
   type Siblings,
   type Write,
+  type WriteResponse,
 } from '../../generated/kv/v1/kv.js';
-import { shortened } from '../../stdx/nearest.js';
+import { assert } from '../../stdx/assert.js';
+import { boundedText, shortened } from '../../stdx/nearest.js';
 import { keptBytes } from '../../stdx/transient-bytes.js';
 import { BadFrame } from './bad-frame.js';
+import { errorFromMessage, errorToMessage } from './error-message.js';
 import type { FieldBudget } from './field-budget.js';
 import { ProtoReader } from './proto-reader.js';
 import { versionFromBytes, versionToBytes } from './version-bytes.js';
@@ -36,7 +45,7 @@ type Read = Extract<ClientResult, { readonly kind: 'read' }>;
 type Written = Extract<ClientResult, { readonly kind: 'written' }>;
 type TransactFields = Pick<
   TransactRequest,
-  'key' | 'conditions' | 'writes' | 'id' | 'isRetry' | 'anchorKey' | 'turn'
+  'key' | 'conditions' | 'writes' | 'id' | 'isRetry' | 'anchorKey' | 'turn' | 'isOptimistic'
 >;
 
 const EMPTY = new Uint8Array(0);
@@ -49,17 +58,18 @@ export function encodeTransaction({
   isRetry,
   anchorKey,
   turn,
+  isOptimistic,
 }: Pick<TransactFields, 'conditions' | 'writes'> & Partial<TransactFields>): Uint8Array {
   return Transaction.encode({
     conditions: conditions.map(conditionToMessage),
     writes: writes.map((one) => ({
       key: one.key,
       kind: one.kind,
-      value: one.kind === 'put' ? one.value : EMPTY,
+      value: 'value' in one ? one.value : EMPTY,
       amount: one.kind === 'add' ? String(one.amount) : '',
       ttlMs: one.kind === 'delete' ? undefined : one.ttlMs,
-      expiresAtMs: one.kind === 'put' && one.expiresAtMs !== 'never' ? one.expiresAtMs : undefined,
-      neverExpires: (one.kind === 'put' && one.expiresAtMs === 'never') || undefined,
+      expiresAtMs: 'value' in one && one.expiresAtMs !== 'never' ? one.expiresAtMs : undefined,
+      neverExpires: ('value' in one && one.expiresAtMs === 'never') || undefined,
       strict: one.kind === 'add' ? one.isStrict : undefined,
       originMs: one.originMs,
     })),
@@ -67,6 +77,7 @@ export function encodeTransaction({
     retry: isRetry,
     idKey: anchorKey,
     turn: turn && versionToBytes(turn),
+    optimistic: isOptimistic,
   }).finish();
 }
 
@@ -83,6 +94,16 @@ function conditionToMessage(one: Condition): ConditionMessage {
     value: one.kind === 'value' ? one.value : EMPTY,
     operand: one.kind === 'number' ? String(one.operand) : '',
     originUntilMs: one.kind === 'version' ? one.originUntilMs : undefined,
+    range: one.kind === 'range' ? rangeToMessage(one) : undefined,
+  };
+}
+
+function rangeToMessage({ from, to, keys }: RangeCondition): KeyRange {
+  return {
+    prefix: EMPTY,
+    from,
+    to,
+    keys: keys.map(({ key, version }) => ({ key, version: versionToBytes(version) })),
   };
 }
 
@@ -93,12 +114,19 @@ export function decodeTransaction(bytes: Uint8Array, budget?: FieldBudget): Tran
   );
 }
 
-export function encodeSnapshotQuery({ keys, keysOnly, turn }: SnapshotRequest): Uint8Array {
+/** The most characters in the error of one key. */
+export const KEY_ERROR_LENGTH = 240;
+
+export function encodeSnapshotQuery(request: SnapshotRequest): Uint8Array {
+  const { keys, keysOnly, turn, token, allowsFailures } = request;
   return SnapshotQuery.encode({
     keys: [...keys],
     keysOnly,
     turn: turn && versionToBytes(turn.age),
     holdMs: turn?.holdMs,
+    reservedKeys: turn?.reserved,
+    token,
+    allowsFailures,
   }).finish();
 }
 
@@ -106,34 +134,52 @@ export function encodeSnapshotQuery({ keys, keysOnly, turn }: SnapshotRequest): 
 export function decodeSnapshotQuery(
   bytes: Uint8Array,
   budget?: FieldBudget,
-): Pick<SnapshotRequest, 'key' | 'keys' | 'keysOnly' | 'turn'> {
+): Pick<SnapshotRequest, 'key' | 'keys' | 'keysOnly' | 'turn' | 'token' | 'allowsFailures'> {
   const {
     keys,
     keysOnly,
     turn,
     holdMs = 0,
+    reservedKeys,
+    token,
+    allowsFailures,
   } = bounded(bytes, 'snapshot', () => SnapshotQuery.decode(budget?.readerOf(bytes) ?? bytes));
   const age = turn && versionFromBytes(turn);
-  return { key: keys[0] ?? EMPTY, keys, keysOnly, ...(age && { turn: { age, holdMs } }) };
+  return {
+    key: keys[0] ?? EMPTY,
+    keys,
+    keysOnly,
+    ...(token === undefined ? {} : { token }),
+    ...(allowsFailures === true && { allowsFailures }),
+    ...(age && { turn: { age, holdMs, reserved: reservedKeys || undefined } }),
+  };
 }
 
-export function encodeSnapshot({
+export function encodeSnapshot(snapshot: PartitionSnapshot): Uint8Array {
+  return Snapshot.encode(snapshotToMessage(snapshot)).finish();
+}
+
+/** A key's error has only its code and message, because thousands of keys may have one. */
+export function snapshotToMessage({
   nowMs,
   defaultTtlMs,
   purgedUntilMs,
   entries,
-}: PartitionSnapshot): Uint8Array {
-  return Snapshot.encode({
+}: PartitionSnapshot): Snapshot {
+  return {
     nowMs,
     defaultTtlMs,
     purgedUntilMs,
-    entries: entries.map(({ found, value, version, expiresAtMs }) => ({
+    entries: entries.map(({ found, value, version, expiresAtMs, error }) => ({
       found,
       value,
       version: versionToBytes(version),
       expiresAtMs,
+      error:
+        error &&
+        errorToMessage(new KvError(error.code, boundedText(error.message, KEY_ERROR_LENGTH))),
     })),
-  }).finish();
+  };
 }
 
 /** @throws BadFrame if it is malformed */
@@ -145,11 +191,12 @@ export function decodeSnapshot(bytes: Uint8Array): PartitionSnapshot {
     nowMs,
     defaultTtlMs,
     purgedUntilMs,
-    entries: entries.map(({ found, value, version, expiresAtMs }) => ({
+    entries: entries.map(({ found, value, version, expiresAtMs, error }) => ({
       found,
       value: value && keptBytes(value),
       version: versionFromBytes(version),
       expiresAtMs,
+      ...(error && { error: errorFromMessage(error) }),
     })),
   };
 }
@@ -192,6 +239,7 @@ export function transactionFromMessage(message: Transaction | undefined): Transa
     ...(message?.retry === true ? { isRetry: true } : {}),
     ...(anchorKey && { anchorKey }),
     ...(turn && { turn: versionOf(turn) }),
+    ...(message?.optimistic === true ? { isOptimistic: true } : {}),
   };
 }
 
@@ -212,6 +260,7 @@ function checkedCondition(message: ConditionMessage): Condition {
     value: value.length > 0 && kind !== 'value',
     operand: operand !== '' && condition.kind !== 'number',
     origin_until_ms: originUntilMs !== undefined && kind !== 'version',
+    range: message.range !== undefined && kind !== 'range',
   });
   return condition;
 }
@@ -225,24 +274,34 @@ function conditionOf(message: ConditionMessage): Condition {
   if (kind === 'still-absent')
     return { kind: 'absent', key, tombstone: version.length === 0 ? 'none' : versionOf(version) };
   if (kind === 'value') return { kind, key, value };
+  if (kind === 'range') return rangeOf(key, message.range);
   const comparison = COMPARISONS.find((one) => one === kind);
   if (comparison !== undefined)
     return { kind: 'number', key, comparison, operand: integerOf(operand) };
   throw invalid(
     kind,
-    `a kind of condition: use absent present version value ${COMPARISONS.join(' ')}`,
+    `a kind of condition: use absent present version value range ${COMPARISONS.join(' ')}`,
   );
+}
+
+function rangeOf(key: Uint8Array, range: KeyRange | undefined): RangeCondition {
+  const { prefix = EMPTY, from = EMPTY, to = EMPTY, keys = [] } = range ?? {};
+  const filter = { tag: partitionOf(key), prefix, from, to };
+  const bounds = prefix.length === 0 ? filter : rangeOfFilter(checkedFilter(filter));
+  const listed = keys.map((one) => ({ key: one.key, version: versionOf(one.version) }));
+  return { kind: 'range', key, from: bounds.from, to: bounds.to, keys: listed.sort(byKey) };
 }
 
 function checkedWrite(message: Write): TransactionWrite {
   const write = writeOf(message);
   const { kind, value, amount, ttlMs, expiresAtMs, neverExpires, strict, originMs } = message;
+  const hasValue = 'value' in write;
   refuseUnused(kind, {
-    value: value.length > 0 && kind !== 'put',
+    value: value.length > 0 && !hasValue,
     amount: amount !== '' && kind !== 'add',
     ttl_ms: ttlMs !== undefined && kind === 'delete',
-    expires_at_ms: expiresAtMs !== undefined && kind !== 'put',
-    never_expires: neverExpires === true && kind !== 'put',
+    expires_at_ms: expiresAtMs !== undefined && !hasValue,
+    never_expires: neverExpires === true && !hasValue,
     strict: strict === true && kind !== 'add',
     origin_ms: originMs !== undefined && kind !== 'put',
   });
@@ -251,13 +310,13 @@ function checkedWrite(message: Write): TransactionWrite {
 
 function writeOf(message: Write): TransactionWrite {
   const { key, kind, value, amount, ttlMs, strict } = message;
-  if (kind === 'put') return withExpiry({ kind, key, value, ttlMs }, message);
+  if (kind === 'put' || kind === 'append') return withExpiry({ kind, key, value, ttlMs }, message);
   if (kind === 'delete') return { kind, key };
   if (kind === 'add') {
     const add = { kind, key, amount: integerOf(amount), ttlMs } as const;
     return strict === true ? { isStrict: true, ...add } : add;
   }
-  throw invalid(kind, 'a kind of write: use put, delete or add');
+  throw invalid(kind, 'a kind of write: use put, delete, add or append');
 }
 
 function integerOf(text: string): bigint {
@@ -266,7 +325,8 @@ function integerOf(text: string): bigint {
   throw invalid(text, 'a decimal 64-bit integer');
 }
 
-function versionOf(bytes: Uint8Array): Version {
+/** @throws KvError KV_USAGE */
+export function versionOf(bytes: Uint8Array): Version {
   const version = versionFromBytes(bytes);
   if (version !== undefined) return version;
   throw badUsage(`a version must be 16 bytes, not ${bytes.length}`);
@@ -276,14 +336,38 @@ function invalid(text: string, wanted: string): KvError {
   return badUsage(`${JSON.stringify(shortened(text))} is not ${wanted}`);
 }
 
+/** Returns the response to a unary write. */
+export function writeResponse(result: ClientResult, request: ClientRequest): WriteResponse {
+  assert(result.kind === 'written', 'a write returns a write result');
+  const { version, acks, coordinator, tookMs, warnings, trace } = result;
+  const appended = request.kind === 'transact' ? appendedKeys(request.writes, version) : undefined;
+  return {
+    version: versionToBytes(version),
+    acks,
+    coordinator,
+    tookMs,
+    warnings,
+    warningCodes: result.warningCodes ?? [],
+    trace,
+    context: result.context,
+    serial: serialToMessage(result, appended),
+    overwrittenBy: result.overwrittenBy && versionToBytes(result.overwrittenBy),
+  };
+}
+
 /** Returns the `serial` part of a write result, or undefined if it would be empty. */
-export function serialToMessage({
-  sums,
-  repeated = false,
-  idExpiresAtMs,
-}: Written): SerialResult | undefined {
-  if ((sums?.length ?? 0) === 0 && !repeated && idExpiresAtMs === undefined) return undefined;
-  return { sums: sums?.map(String) ?? [], repeated, idExpiresAtMs };
+export function serialToMessage(
+  { sums, repeated = false, idExpiresAtMs }: Written,
+  appended?: Uint8Array[],
+): SerialResult | undefined {
+  const count = (sums?.length ?? 0) + (appended?.length ?? 0);
+  if (count === 0 && !repeated && idExpiresAtMs === undefined) return undefined;
+  return {
+    sums: sums?.map(String) ?? [],
+    repeated,
+    idExpiresAtMs,
+    appendedKeys: appended ?? [],
+  };
 }
 
 /** Adds the `serial` part to a write result. @throws KvError if it is malformed */

@@ -68,7 +68,10 @@ export function repairRequestBody(body: RepairRequestBody): NonNullable<RequestM
     case 'scan':
       return { $case: 'scan', value: { log: undefined, ...body } };
     case 'page':
-      return { $case: 'page', value: { ...body, digestRuns: body.digestRuns ?? [] } };
+      return {
+        $case: 'page',
+        value: { ...body, digestRuns: body.digestRuns ?? [], keys: body.keys ?? [] },
+      };
     case 'notes':
       return { $case: 'notes', value: { after: undefined, ...body } };
     case 'inherit': {
@@ -153,8 +156,9 @@ export function repairBodyOf(body: RequestMessage['body']): RepairRequestBody {
     case 'mend':
       return { kind: 'mend', runs: body.value.runs.map(runOf), since: sinceOf(body.value) };
     case 'page': {
-      const { runs, content } = body.value;
-      return { kind: 'page', ...body.value, runs: runs.map(runOf), content: contentOf(content) };
+      const { runs, content, keys } = body.value;
+      const page = { ...body.value, keys: keys.length === 0 ? undefined : keys.map(dataKeyOf) };
+      return { kind: 'page', ...page, runs: runs.map(runOf), content: contentOf(content) };
     }
     case 'notes':
       return { kind: 'notes', ...body.value };
@@ -235,7 +239,10 @@ export function repairReplyBody(reply: RepairReply): NonNullable<ResponseMessage
     case 'completed':
       return { $case: 'completed', value: {} };
     case 'paged':
-      return { $case: 'paged', value: reply };
+      return {
+        $case: 'paged',
+        value: { ...reply, omitted: reply.omitted && versionToBytes(reply.omitted) },
+      };
     case 'noted': {
       const entries = reply.entries.map((entry) => ({ origin: undefined, ...entry }));
       return { $case: 'noted', value: { ...reply, entries } };
@@ -283,8 +290,14 @@ export function repairReplyOf(body: ResponseMessage['body']): RepairReply {
       };
     case 'completed':
       return { kind: 'completed' };
-    case 'paged':
-      return { kind: 'paged', ...body.value };
+    case 'paged': {
+      const { omitted } = body.value;
+      return {
+        kind: 'paged',
+        ...body.value,
+        omitted: omitted && required(versionFromBytes(omitted)),
+      };
+    }
     case 'noted':
       return { kind: 'noted', ...body.value, until: required(body.value.until) };
     case 'mended':

@@ -23,6 +23,7 @@ export function encodeScanResponse(page: ScanResult): Buffer {
   writer.string(5, page.clusterId);
   if (page.isSnapshot !== undefined) writer.uintAlways(6, Number(page.isSnapshot));
   if (page.reverse === true) writer.uint(7, 1);
+  if (page.cutMs !== undefined) writer.uintAlways(8, page.cutMs);
   return writer.finish();
 }
 
@@ -45,6 +46,7 @@ export function decodeScanResponse(parts: readonly Uint8Array[]): ScanResponse {
     page.clusterId ||= part.clusterId;
     if (part.isSnapshot !== undefined) page.isSnapshot = part.isSnapshot;
     if (part.reverse === true) page.reverse = true;
+    if (part.cutMs !== undefined) page.cutMs = part.cutMs;
   }
   return page;
 }

@@ -3,15 +3,15 @@ import type { SlotRun } from '../../core/repair/slot-map.js';
 import { SLOT_COUNT } from '../../core/ring/token.js';
 import {
   readEntries,
-  readProposal,
   readReceipts,
   writeEntries,
-  writeProposal,
   writeReceipts,
-} from '../../core/serial/proposal-fields.js';
+} from '../../core/serial/entry-fields.js';
+import { readProposal, writeProposal } from '../../core/serial/proposal-fields.js';
 import {
   replyBodyBytes,
   requestBodyBytes,
+  type Amendment,
   type OfferBasis,
   type PartitionPage,
   type PartitionRange,
@@ -24,6 +24,14 @@ import { BadFrame } from './bad-frame.js';
 import { clientOpBytes, decodeClientFrame, writeClientOp } from './client-frame.js';
 import { ProtoWriter } from './proto-writer.js';
 import { decodeServerFrame, opResultBytes, writeOpResult } from './server-frame.js';
+import {
+  readRecordsQuery,
+  readRecordsReply,
+  readSnapshotStep,
+  writeRecordsQuery,
+  writeRecordsReply,
+  writeSnapshotStep,
+} from './snapshot-message.js';
 import { readStep, readStepResult, writeStep, writeStepResult } from './step-message.js';
 
 /** The position of a kind is its tag on the wire. See docs/internals/peer-protocol.md. */
@@ -42,6 +50,9 @@ const REQUEST_KINDS = [
   'decide',
   'commits',
   'step',
+  'snapshot',
+  'records',
+  'amend',
 ] as const;
 const REPLY_KINDS = [
   'state',
@@ -56,6 +67,8 @@ const REPLY_KINDS = [
   'differs',
   'committed',
   'stepped',
+  'clocks',
+  'records',
 ] as const;
 /** Added to the tag of a request in a unanimous ballot. */
 const UNANIMOUS = 0x80;
@@ -104,6 +117,8 @@ function writeRequestBody(fields: FieldWriter, body: SerialRequestBody): FieldWr
       return writeProposal(fields.version(body.ballot), body.proposal);
     case 'offer':
       return writeProposal(writeBasis(fields, body.basis).version(body.ballot), body.proposal);
+    case 'amend':
+      return writeStep(fields.version(body.version), body.step);
     case 'commits':
       return fields.list(body.commits, ({ partition, ballot, version }) =>
         fields.bytes(partition).version(ballot).version(version),
@@ -123,6 +138,10 @@ function writeRequestBody(fields: FieldWriter, body: SerialRequestBody): FieldWr
       return writeEntries(fields, body.entries);
     case 'step':
       return writeStep(fields, body.step);
+    case 'snapshot':
+      return writeSnapshotStep(fields, body);
+    case 'records':
+      return writeRecordsQuery(fields, body);
     case 'forward': {
       const frame = new ProtoWriter(clientOpBytes(body.request));
       writeClientOp(frame, { id: 1, remainingMs: 0, request: body.request });
@@ -151,14 +170,8 @@ function readRequestBody(fields: FieldReader): SerialRequestBody {
         wantsValues: fields.u8() !== 0,
         range: readRange(fields),
       };
-    case 'prepare': {
-      const ballot = fields.version();
-      const keys = fields.list(bytes);
-      const ids = fields.list(bytes);
-      const range = readRange(fields);
-      if (ids.at(-1)?.length !== 0) return { kind, ballot, keys, ids, range };
-      return { kind, ballot, keys, ids: ids.slice(0, -1), onlyDeletes: true, range };
-    }
+    case 'prepare':
+      return readPrepare(fields);
     case 'accept':
     case 'decide':
       return { kind, ballot: fields.version(), proposal: readProposal(fields) };
@@ -169,6 +182,8 @@ function readRequestBody(fields: FieldReader): SerialRequestBody {
         ballot: fields.version(),
         proposal: readProposal(fields),
       };
+    case 'amend':
+      return { kind, version: fields.version(), step: readEndingStep(fields) };
     case 'commits':
       return {
         kind,
@@ -202,9 +217,29 @@ function readRequestBody(fields: FieldReader): SerialRequestBody {
       return { kind, entries: readEntries(fields) };
     case 'step':
       return { kind, step: readStep(fields) };
+    case 'snapshot':
+      return readSnapshotStep(fields);
+    case 'records':
+      return readRecordsQuery(fields);
     case 'forward':
       return { kind, request: only(decodeClientFrame(fields.raw()).ops).request };
   }
+}
+
+function readEndingStep(fields: FieldReader): Amendment['step'] {
+  const step = readStep(fields);
+  if (step.kind === 'resolve' || step.kind === 'forget') return step;
+  throw new MalformedFields('a step that amends nothing');
+}
+
+function readPrepare(fields: FieldReader): SerialRequestBody {
+  const bytes = (): Uint8Array => fields.bytes();
+  const ballot = fields.version();
+  const keys = fields.list(bytes);
+  const ids = fields.list(bytes);
+  const range = readRange(fields);
+  if (ids.at(-1)?.length !== 0) return { kind: 'prepare', ballot, keys, ids, range };
+  return { kind: 'prepare', ballot, keys, ids: ids.slice(0, -1), onlyDeletes: true, range };
 }
 
 function writeBasis(fields: FieldWriter, basis: OfferBasis): FieldWriter {
@@ -229,14 +264,19 @@ function readBasis(fields: FieldReader): OfferBasis {
   };
 }
 
-const RANGE_FLAGS = { values: 1, reverse: 2 };
+const RANGE_FLAGS = { values: 1, reverse: 2, omits: 4 };
 
 function writeRange(fields: FieldWriter, range: PartitionRange | undefined): FieldWriter {
   if (range === undefined) return fields;
   const flags =
     (range.wantsValues ? RANGE_FLAGS.values : 0) |
-    (range.reverse === true ? RANGE_FLAGS.reverse : 0);
-  return fields.bytes(range.gte).bytes(range.lt).bytes(range.prefix).u8(flags);
+    (range.reverse === true ? RANGE_FLAGS.reverse : 0) |
+    (range.liveAtMs === undefined ? 0 : RANGE_FLAGS.omits);
+  fields.bytes(range.gte).bytes(range.lt).bytes(range.prefix).u8(flags);
+  // Release 0.10.0 ignores the rest, and sends all records.
+  if (range.liveAtMs === undefined) return fields;
+  fields.u48(range.liveAtMs).u32(range.limit ?? 0);
+  return fields.list(range.keys ?? [], (key) => fields.bytes(key));
 }
 
 function readRange(fields: FieldReader): PartitionRange | undefined {
@@ -247,8 +287,15 @@ function readRange(fields: FieldReader): PartitionRange | undefined {
   if (Math.min(gte.length, lt.length) < DATA_KEY_HEADER)
     throw new MalformedFields('an invalid range');
   const flags = fields.u8();
-  const range = { gte, lt, prefix, wantsValues: (flags & RANGE_FLAGS.values) !== 0 };
-  return (flags & RANGE_FLAGS.reverse) === 0 ? range : { reverse: true, ...range };
+  const reverse = (flags & RANGE_FLAGS.reverse) === 0 ? undefined : true;
+  const range = { gte, lt, prefix, reverse, wantsValues: (flags & RANGE_FLAGS.values) !== 0 };
+  if ((flags & RANGE_FLAGS.omits) === 0) return range;
+  const liveAtMs = fields.u48();
+  const limit = fields.u32() || undefined;
+  const keys = fields.list(() => fields.bytes());
+  if (keys.some(({ length }) => length < DATA_KEY_HEADER))
+    throw new MalformedFields('an invalid key');
+  return { ...range, liveAtMs, limit, keys: keys.length === 0 ? undefined : keys };
 }
 
 function readRun(fields: FieldReader): SlotRun {
@@ -284,6 +331,10 @@ function writeReplyBody(fields: FieldWriter, body: SerialReplyBody): FieldWriter
       return writeEntries(fields, body.entries).optional(body.until, (key) => fields.bytes(key));
     case 'stepped':
       return writeStepResult(fields, body.result);
+    case 'clocks':
+      return fields.u48(body.versionMs).u48(body.timeMs);
+    case 'records':
+      return writeRecordsReply(fields, body);
     case 'result': {
       const frame = new ProtoWriter(opResultBytes(body.result));
       writeOpResult(frame, { id: 1, result: body.result });
@@ -307,11 +358,11 @@ function writeState(fields: FieldWriter, state: PartitionState): FieldWriter {
   });
   writeReceipts(fields, state.receipts);
   if (state.page === undefined) return fields;
-  return fields
-    .list(state.page.copies, ({ dataKey, bytes, length }) =>
-      fields.bytes(dataKey).bytes(bytes).u32(length),
-    )
-    .bytes(state.page.until);
+  const { copies, until, omitted } = state.page;
+  fields.list(copies, ({ dataKey, bytes, length }) =>
+    fields.bytes(dataKey).bytes(bytes).u32(length),
+  );
+  return omitted === undefined ? fields.bytes(until) : fields.bytes(until).version(omitted);
 }
 
 /** @throws BadFrame if the reply is malformed */
@@ -343,6 +394,10 @@ function readReplyBody(fields: FieldReader): SerialReplyBody {
       return { kind, entries: readEntries(fields), until: fields.optional(() => fields.bytes()) };
     case 'stepped':
       return { kind, result: readStepResult(fields) };
+    case 'clocks':
+      return { kind, versionMs: fields.u48(), timeMs: fields.u48() };
+    case 'records':
+      return readRecordsReply(fields);
     case 'result':
       return { kind, result: only(decodeServerFrame(fields.raw()).results).result };
   }
@@ -374,6 +429,7 @@ function readPage(fields: FieldReader): PartitionPage {
       length: fields.u32(),
     })),
     until: fields.bytes(),
+    omitted: fields.isDone ? undefined : fields.version(),
   };
 }
 

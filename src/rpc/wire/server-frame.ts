@@ -12,6 +12,7 @@ import { decodeError, encodeError } from './error-message.js';
 import {
   decodeSnapshot,
   encodeSnapshot,
+  KEY_ERROR_LENGTH,
   serialToMessage,
   siblingsToMessage,
   withSerial,
@@ -93,7 +94,11 @@ export function opResultBytes(result: ClientResult | KvError): number {
     (result.kind === 'read' ? (result.siblings ?? result.snapshot?.entries) : result.sums)
       ?.length ?? 0;
   const payload = (resultValueBytes(result) ?? 0) + (result.context?.length ?? 0);
-  return FIXED_BYTES + rare + PART_BYTES * parts + payload;
+  const failed =
+    result.kind === 'read' ? result.snapshot?.entries.filter(({ error }) => error) : undefined;
+  return (
+    FIXED_BYTES + rare + PART_BYTES * parts + payload + 4 * KEY_ERROR_LENGTH * (failed?.length ?? 0)
+  );
 }
 
 /** Appends the result to a ServerFrame. */

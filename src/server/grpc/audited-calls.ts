@@ -131,6 +131,7 @@ const DESCRIBERS: ReadonlyMap<string, Describer> = new Map([
   describer(AdminService.drain, 'node', ({ drained }) =>
     auditedAction(drained ? 'drain' : 'resume'),
   ),
+  describer(AdminService.endSnapshot, 'node', ({ id }) => auditedAction('end-snapshot', id)),
   describer(AdminService.profile, 'node', ({ durationMs }) =>
     auditedAction('profile', option('duration-ms', durationMs)),
   ),

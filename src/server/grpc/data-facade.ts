@@ -3,6 +3,7 @@ import type { ChangesRequest, ChangesResult, FeedReader } from '../../core/feed/
 import type { ClientRequest, ClientResult } from '../../core/operations.js';
 import type { ScanRequest, ScanResult } from '../../core/scan/scan-messages.js';
 import type { Caller } from '../../core/security/caller.js';
+import type { LeaseRequest, SnapshotLease } from '../../core/snapshot.js';
 import type { SlowLog } from '../../measures/slow-log.js';
 
 /** The caller and its remaining timeout. */
@@ -24,6 +25,12 @@ export interface DataFacade {
   ): void;
   /** Returns one page of a scan. @throws KvError */
   readonly scan: (request: ScanRequest, remainingMs: number, caller: Caller) => Promise<ScanResult>;
+  /** Opens, renews or closes a snapshot. @throws KvError */
+  readonly lease: (
+    request: LeaseRequest,
+    remainingMs: number,
+    caller: Caller,
+  ) => Promise<SnapshotLease>;
   /** Returns one page of a change feed. @throws KvError */
   readonly changes: (
     request: ChangesRequest,

@@ -1,6 +1,6 @@
 import type { handleUnaryCall, sendUnaryData, ServerUnaryCall } from '@grpc/grpc-js';
 import { canonicalLevel } from '../../core/consistency-level.js';
-import { asKvError, badUsage, KvError } from '../../core/errors.js';
+import { asKvError, KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import {
   transactionMs,
@@ -13,18 +13,21 @@ import type { Version } from '../../core/version/version.js';
 import {
   KvService,
   type DeleteRequest,
+  type GetManyRequest,
   type GetRequest,
   type PutRequest,
   type ReadResponse,
+  type Snapshot,
   type TransactRequest,
-  type WriteResponse,
 } from '../../generated/kv/v1/kv.js';
 import {
-  serialToMessage,
   siblingsToMessage,
+  snapshotToMessage,
   transactionFromMessage,
+  versionOf,
+  writeResponse,
 } from '../../rpc/wire/mode-message.js';
-import { versionFromBytes, versionToBytes } from '../../rpc/wire/version-bytes.js';
+import { versionToBytes } from '../../rpc/wire/version-bytes.js';
 import { encodeScanResponse } from '../../rpc/wire/scan-message.js';
 import { assert } from '../../stdx/assert.js';
 import { remainingOf } from './call-deadline.js';
@@ -36,6 +39,8 @@ import { rawMethod } from './raw-method.js';
 import { pageHandlers } from './scan-serving.js';
 import type { FrameServerCall } from './serving-stream.js';
 import type { Sessions } from './sessions.js';
+import { leaseHandler } from './snapshot-serving.js';
+import { transactionHandlers } from './transaction-serving.js';
 
 /** Serves kv.v1.Kv on the listener. */
 export function addKvService(env: DataServiceEnv, sessions: Sessions, budget: PageBudget): void {
@@ -52,19 +57,24 @@ export function addKvService(env: DataServiceEnv, sessions: Sessions, budget: Pa
       put: unary(env, putRequest, writeResponse),
       delete: unary(env, deleteRequest, writeResponse),
       transact: unary(env, transactRequest, writeResponse),
+      getMany: unary(env, getManyRequest, getManyResponse),
+      openSnapshot: leaseHandler(env, 'open'),
+      renewSnapshot: leaseHandler(env, 'renew'),
+      closeSnapshot: leaseHandler(env, 'close'),
+      ...transactionHandlers(env),
       ...pageHandlers(env, budget),
     },
   );
 }
 
-function unary<Q extends { readonly level: string }, R>(
+function unary<Q extends { readonly namespace: string; readonly level?: string }, R>(
   env: DataServiceEnv,
   requestOf: (message: Q) => ClientRequest,
-  responseOf: (result: ClientResult) => R,
+  responseOf: (result: ClientResult, request: ClientRequest) => R,
 ): handleUnaryCall<Q, R> {
   return (call: ServerUnaryCall<Q, R>, callback: sendUnaryData<R>) => {
     try {
-      const level = canonicalLevel(call.request.level);
+      const level = canonicalLevel(call.request.level ?? '');
       const request = requestOf(Object.assign(call.request, { level }));
       const remainingMs = remainingOf(
         call,
@@ -80,7 +90,7 @@ function unary<Q extends { readonly level: string }, R>(
       executeAuthorized(env, { request, context, protocol: 'unary', unreadMs }, (result) => {
         cancellation?.stopListening();
         if (result instanceof KvError) callback(failure(errorForCaller(request, result)));
-        else callback(null, responseOf(result));
+        else callback(null, responseOf(result, request));
       });
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
@@ -108,18 +118,36 @@ function readRequest(kind: 'get' | 'exists', message: GetRequest): ClientRequest
   return { kind, ...message, etag: message.etag ?? new Uint8Array(0) };
 }
 
+function getManyRequest({ snapshot: token, ...message }: GetManyRequest): ClientRequest {
+  const key = message.keys[0] ?? new Uint8Array(0);
+  return {
+    kind: 'snapshot',
+    key,
+    token,
+    allowsFailures: true,
+    level: '',
+    trace: false,
+    ...message,
+  };
+}
+
+function getManyResponse(result: ClientResult): Snapshot {
+  assert(result.kind === 'read' && result.snapshot !== undefined, 'a read of keys returns them');
+  return snapshotToMessage(result.snapshot);
+}
+
 function putRequest({ version, ttlMs, ...message }: PutRequest): ClientRequest {
-  return { kind: 'put', ...message, ttlMs, version: versionOf(version) };
+  return { kind: 'put', ...message, ttlMs, version: idOf(version) };
 }
 
 function deleteRequest({ version, ...message }: DeleteRequest): ClientRequest {
-  return { kind: 'delete', ...message, version: versionOf(version) };
+  return { kind: 'delete', ...message, version: idOf(version) };
 }
 
 function transactRequest({ version, transaction, ...message }: TransactRequest): ClientRequest {
   return {
     kind: 'transact',
-    version: versionOf(version),
+    version: idOf(version),
     ...message,
     ...transactionFromMessage(transaction),
   };
@@ -146,26 +174,6 @@ function readResponse(result: ClientResult): ReadResponse {
   };
 }
 
-function writeResponse(result: ClientResult): WriteResponse {
-  assert(result.kind === 'written', 'a write returns a write result');
-  const { version, acks, coordinator, tookMs, warnings, trace } = result;
-  return {
-    version: versionToBytes(version),
-    acks,
-    coordinator,
-    tookMs,
-    warnings,
-    warningCodes: result.warningCodes ?? [],
-    trace,
-    context: result.context,
-    serial: serialToMessage(result),
-    overwrittenBy: result.overwrittenBy && versionToBytes(result.overwrittenBy),
-  };
-}
-
-function versionOf(bytes: Uint8Array): Version | undefined {
-  const version = versionFromBytes(bytes);
-  if (version === undefined && bytes.length > 0)
-    throw badUsage(`a version must be 16 bytes, not ${bytes.length}`);
-  return version;
+function idOf(version: Uint8Array): Version | undefined {
+  return version.length === 0 ? undefined : versionOf(version);
 }

@@ -29,7 +29,8 @@ export class EncodedRequest {
     if (needsRole && !isSmall(this.#bytes) && authorize(caller, rule) !== undefined)
       return undefined;
     let fields: number = needsRole ? LIMITS.operatorRequestFields : LIMITS.requestFields;
-    if (name === 'Transact' && caller.isAccepted()) fields = LIMITS.transactionFields;
+    if ((name === 'Transact' || name === 'Commit') && caller.isAccepted())
+      fields = LIMITS.transactionFields;
     try {
       return decodeWithin(fields, this.#bytes, this.#deserialize);
     } catch (cause) {

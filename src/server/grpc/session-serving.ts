@@ -4,6 +4,7 @@ import { LIMITS } from '../../core/limits.js';
 import { METADATA_FORMAT, NAMESPACE_MODES } from '../../core/metadata/cluster-metadata.js';
 import { isWrite } from '../../core/operations.js';
 import type { Caller } from '../../core/security/caller.js';
+import type { Timer } from '../../env/clock.js';
 import {
   CLUSTER_HEADER,
   DIRECT_HEADER,
@@ -62,6 +63,7 @@ export class SessionServing implements StreamService<ClientOp, OpResult> {
   readonly #clusterId: string;
   /** The longest stall through which the latest frame may have waited. */
   #stalledMs = 0;
+  #busyTimer: Timer | undefined;
 
   /** `ended` is called once, when the stream closes, and `used` for each frame. */
   constructor(
@@ -71,7 +73,10 @@ export class SessionServing implements StreamService<ClientOp, OpResult> {
   ) {
     this.#used = used;
     this.#env = env;
-    this.ended = ended;
+    this.ended = () => {
+      this.#busyTimer?.cancel();
+      ended();
+    };
     this.peer = call.getPeer();
     this.#caller = env.identify(call).caller;
     this.#routed = env.gate.routedBy(this.#caller);
@@ -151,9 +156,20 @@ export class SessionServing implements StreamService<ClientOp, OpResult> {
   }
 
   serve(op: ClientOp, remainingMs: number, done: (respond: OpResult) => void): void {
-    const { id } = op;
+    const { id, request } = op;
+    if (request.kind === 'transact' || request.kind === 'snapshot') this.#showBusy();
     executeAuthorized(this.#env, this.#arrivalOf(op, remainingMs), (result) => {
       done({ id, result });
+    });
+  }
+
+  /** A call may wait in a line for seconds. Its client must not take that for a stalled node. */
+  #showBusy(): void {
+    this.#busyTimer ??= this.#env.clock.after(LIMITS.busyFrameMs, () => {
+      this.#busyTimer = undefined;
+      if (!this.#stream.isBusy()) return;
+      this.#stream.greet(EMPTY_FRAME);
+      this.#showBusy();
     });
   }
 

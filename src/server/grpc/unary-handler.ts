@@ -15,9 +15,10 @@ export const HANDLER_SHARE = 0.9;
 export function unary<Q, R>(
   env: Pick<DataServiceEnv, 'clock' | 'identify'>,
   handle: (request: Q, remainingMs: number, by: AdmittedCaller) => Promise<R>,
+  defaultMs?: number,
 ): handleUnaryCall<Q, R> {
   return (call, callback) => {
-    const remainingMs = remainingOf(call, env.clock.wallMs()) * HANDLER_SHARE;
+    const remainingMs = remainingOf(call, env.clock.wallMs(), defaultMs) * HANDLER_SHARE;
     handle(call.request, remainingMs, env.identify(call)).then(
       (response) => {
         callback(null, response);

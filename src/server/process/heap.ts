@@ -1,4 +1,5 @@
 import { randomInt } from 'node:crypto';
+import { PerformanceObserver } from 'node:perf_hooks';
 import v8 from 'node:v8';
 
 /**
@@ -23,4 +24,26 @@ export function tuneHeap(growingPercent = GROWING_PERCENT): void {
   v8.setFlagsFromString('--no-flush-bytecode');
   // Little survives a scavenge, and on busy cores it would wait for its helper threads.
   v8.setFlagsFromString('--no-parallel-scavenge');
+}
+
+/**
+ * Gives buffers one limit with the heap, which grows with both (ADR 0015). By itself, V8 collects for
+ * every 64 MiB of new buffers, and up to half of those are young ones that a scavenge would free.
+ *
+ * That limit ends at twice the largest heap, and larger caches would keep V8 collecting. So the
+ * choice is made again after each collection.
+ */
+export function countBuffersWithHeap(): void {
+  // The flag is a switch for a change that V8 is still making, and an unknown flag prints an error.
+  if (!process.versions.node.startsWith('26.')) return;
+  let isOn = false;
+  const choose = (): void => {
+    const { external_memory: bufferBytes, heap_size_limit: maxBytes } = v8.getHeapStatistics();
+    const fits = bufferBytes < maxBytes;
+    if (fits === isOn) return;
+    isOn = fits;
+    v8.setFlagsFromString(`--${fits ? '' : 'no-'}external-memory-accounted-in-global-limit`);
+  };
+  choose();
+  new PerformanceObserver(choose).observe({ entryTypes: ['gc'] });
 }

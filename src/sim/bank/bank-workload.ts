@@ -1,77 +1,74 @@
-import type { KvClient } from '../../client/client.js';
-import { expected, KvError } from '../../core/errors.js';
-import { isAvailable } from '../../core/features.js';
 import { LIMITS } from '../../core/limits.js';
 import { STATE_KEYS, STATE_KIND } from '../../core/serial/state-format.js';
 import type { Random } from '../../env/random.js';
 import { SHARD_FOLDER } from '../../store/api/format.js';
-import { needsOf, type CallKeys } from '../data-centres/ended-operation.js';
 import type { ModeClient, ModeParts, ModeWorkload } from '../run/mode-workload.js';
 import { chanceOf } from '../run/world.js';
-import { NAMESPACE } from '../serial/serial-calls.js';
 import { keepsIds, SerialWorkload, untilBeatMs } from '../serial/serial-workload.js';
 import { pick } from '../workload/key-space.js';
-import {
-  ACCOUNTS,
-  auditProblems,
-  bookProblems,
-  CUSTOMERS,
-  MERCHANT,
-  readingProblems,
-  type Reading,
-  type Transfer,
-} from './check-books.js';
-import {
-  bookingOf,
-  BY_CONDITION,
-  BY_FUNCTION,
-  REVERSED,
-  type Paid,
-  type Payment,
-} from './payments.js';
+import { Auditors } from './auditors.js';
+import { bookProblems } from './check-books.js';
+import { CommitOrder } from './commit-order.js';
+import { Payers, SHAPES } from './payers.js';
+import { readerOf } from './payments.js';
+import { Reading } from './reading.js';
 import { Restores } from './restores.js';
-import { snapshotOf, SpreadGroups } from './spread-groups.js';
+import { SpreadGroups } from './spread-groups.js';
+import { Teller } from './teller.js';
 
-const SERIAL = { namespace: NAMESPACE };
-const PAYMENTS = [BY_CONDITION, REVERSED, BY_FUNCTION];
 const SETTLE_MS = 6 * LIMITS.clientTotalMs;
 const POLL_MS = 500;
 const FINAL_ATTEMPTS = 5;
 const FINAL_PAUSE_MS = 3_000;
+/** In a rush, each client has this many callers, and each of them makes this many transfers. */
+const RUSH = { callers: 2, transfers: 2 };
+/** Until an upgrade is finished, busy keys serve one call at a time. More clients than this are then a lasting rush. */
+const UNBATCHED_CLIENTS = 6;
+/** The least time between two rushes. */
+const RUSH_MS = 4_000;
+/** A rush that begins at most this long before a fault is in full flight then. */
+const LEAD_MS = 150;
+/** In a third of the seeds, the clocks of the first clients are off by this much. */
+const CLOCKS_OFF_MS = [6_000, -6_000];
 
-/** One call that makes a transfer. */
-interface Order {
-  readonly transfer: Transfer;
-  readonly payment: Payment;
-  /** The keys of another transfer with the same id. */
-  readonly earlier?: CallKeys['earlier'];
-}
-
-/** Transactions across partitions: the serial workload on spread groups, and transfers with audits and restores. */
+/** Transactions across partitions: the serial workload on spread groups, and a ledger with audits and restores. */
 export class BankWorkload implements ModeWorkload {
   readonly #parts: ModeParts;
   readonly #groups: SerialWorkload;
-  readonly #transfers: Transfer[] = [];
-  readonly #readings: Reading[] = [];
+  readonly #teller: Teller;
+  readonly #payers: Payers;
+  readonly #auditors: Auditors;
   readonly #restores: Restores;
-  readonly #counts = { total: 0, acknowledged: 0, failed: 0, unknown: 0 };
+  readonly #random: Random;
   #clients: readonly ModeClient[] = [];
   #pending = 0;
   #stopped = false;
 
   constructor(parts: ModeParts) {
-    const random = chanceOf(parts.options.seed, 'groups');
+    const { seed } = parts.options;
+    const groups = new SpreadGroups(parts.world.cluster, chanceOf(seed, 'groups'));
     this.#parts = parts;
-    this.#restores = new Restores(parts, this.#transfers);
-    this.#groups = new SerialWorkload(parts, new SpreadGroups(parts.world.cluster, random));
+    this.#random = chanceOf(seed, 'bank');
+    this.#teller = new Teller(parts);
+    this.#payers = new Payers(parts, this.#teller, this.#random);
+    this.#auditors = new Auditors(parts, this.#teller, this.#random);
+    this.#restores = new Restores(parts, this.#teller.transfers);
+    this.#groups = new SerialWorkload(parts, groups);
   }
 
   async start(clients: readonly ModeClient[]): Promise<void> {
+    const { scheduler } = this.#parts.world.cluster;
+    const random = this.#random;
     await this.#groups.start(clients);
+    await this.#persist(() => this.#payers.fund(clients[0]!));
     this.#clients = clients;
     this.#restores.start();
-    for (const client of clients)
-      this.#next(client, chanceOf(this.#parts.options.seed, `bank ${client.name}`));
+    if (random.nextFloat() < 1 / 3)
+      for (const [at, byMs] of CLOCKS_OFF_MS.entries()) clients[at]?.process.clock.jump(byMs);
+    for (const client of clients) this.#next(client);
+    if (!this.#payers.has('sharedLocks') && clients.length > UNBATCHED_CLIENTS)
+      this.#parts.levels.availability.rushes.push({ startMs: 0, endMs: Infinity });
+    for (const atMs of rushTimes(this.#parts, random)) scheduler.after(atMs, () => this.#rush());
   }
 
   stop(): void {
@@ -86,235 +83,139 @@ export class BankWorkload implements ModeWorkload {
     if (!(await scheduler.reached(() => this.#pending === 0, SETTLE_MS)))
       findings.add('waits-for-ever', `no result for ${this.#pending} transfers or audits`);
     // Before the final reads, which would finish what the nodes must finish alone.
-    for (let ms = 0; ms < SETTLE_MS && this.#nodesWithLockTables().length > 0; ms += POLL_MS)
+    for (let ms = 0; ms < SETTLE_MS && this.#nodesWithLeftovers().length > 0; ms += POLL_MS)
       await scheduler.advance(POLL_MS);
-    if (this.#nodesWithLockTables().length > 0)
+    if (this.#nodesWithLeftovers().length > 0)
       findings.add(
         'not-converged',
-        `intents or outcomes are left on ${this.#nodesWithLockTables().join(', ')} after ${SETTLE_MS} ms without faults`,
+        `intents, outcomes or snapshots are left on ${this.#nodesWithLeftovers().join(', ')} after ${SETTLE_MS} ms without faults`,
       );
     await this.#groups.audit(auditor);
-    await this.#closeBooks(auditor.client);
-    await this.#restores.check();
+    if (!(await this.#persist(() => this.#payers.fund(auditor))))
+      findings.add('not-converged', 'the accounts cannot be written');
+    else if (await this.#persist(() => this.#closeBooks(auditor))) await this.#restores.check();
+    else findings.add('not-converged', 'the accounts cannot be scanned');
   }
 
   check(): ReturnType<ModeWorkload['check']> {
     const { operations, linearized } = this.#groups.check();
-    const counts = { ...this.#counts };
+    const counts = { ...this.#teller.counts };
     for (const name of ['total', 'acknowledged', 'failed', 'unknown'] as const)
       counts[name] += operations[name];
     return { operations: counts, linearized };
   }
 
-  #nodesWithLockTables(): readonly string[] {
-    const machines = this.#parts.world.cluster.running().map(({ machine }) => machine);
-    return machines
-      .filter(({ disk }) =>
-        disk.keys(SHARD_FOLDER, STATE_KEYS).some((key) => key[1] === STATE_KIND.pending),
+  #nodesWithLeftovers(): readonly string[] {
+    const isPending = (key: Uint8Array): boolean => key[1] === STATE_KIND.pending;
+    return this.#parts.world.cluster
+      .running()
+      .filter(
+        ({ machine, metrics }) =>
+          metrics.value('kv_snapshots_open') > 0 ||
+          machine.disk.keys(SHARD_FOLDER, STATE_KEYS).some(isPending),
       )
-      .map(({ name }) => name);
+      .map(({ machine }) => machine.name);
   }
 
-  /** Adds 0 to every counter in one transaction, which reads them and shows that none is locked. */
-  async #closeBooks(client: KvClient): Promise<void> {
-    const { world, findings } = this.#parts;
-    const { scheduler } = world.cluster;
-    const keys = [...ACCOUNTS, ...this.#transfers.map(({ marker }) => marker)];
-    const writes = keys.map((key) => ({ kind: 'add', key, amount: 0 }) as const);
-    const write = () =>
-      scheduler.settle(client.transact({ writes }, SERIAL).catch(expected), SETTLE_MS);
-    let result = await write();
-    for (let i = 1; i < FINAL_ATTEMPTS && result instanceof KvError; i++) {
+  /** Runs the simulation until a call has succeeded, or has failed a few times. */
+  async #persist(succeeds: () => Promise<boolean>): Promise<boolean> {
+    const { scheduler } = this.#parts.world.cluster;
+    for (let i = 0; i < FINAL_ATTEMPTS; i++) {
+      if (await scheduler.settle(succeeds(), SETTLE_MS)) return true;
       await scheduler.advance(FINAL_PAUSE_MS);
-      result = await write();
     }
-    if (result instanceof KvError) {
-      findings.add('not-converged', `the accounts cannot be written: ${result.message}`);
-      return;
-    }
-    const final = new Map(result.sums?.map((sum, at) => [keys[at]!, Number(sum)]));
-    for (const problem of bookProblems(this.#transfers, final))
-      findings.add('books-differ', problem);
-    for (const problem of readingProblems(this.#readings, this.#transfers, final))
-      findings.add('books-differ', problem);
+    return false;
   }
 
-  #next(client: ModeClient, random: Random): void {
-    const { cluster } = this.#parts.world;
-    client.process.after(untilBeatMs(cluster.scheduler.nowMs(), random), () => {
+  /** Scans all keys, and checks every transfer and reading against the history that they show. */
+  async #closeBooks({ client }: ModeClient): Promise<boolean> {
+    const teller = this.#teller;
+    const final = new Reading();
+    const isRead = await teller.attempt('final scan', async (startMs) => {
+      await final.scan(readerOf(client), { prefix: '' });
+      teller.note('final scan', final, { startMs });
+    });
+    if (!isRead) return false;
+    const { entries } = final;
+    const counters = new Map([...entries].map(([key, entry]) => [key, Number(entry?.value)]));
+    const order = new CommitOrder(teller.transfers, entries);
+    const problems = [
+      ...bookProblems(teller.transfers, counters),
+      ...order.problems,
+      ...this.#auditors.problems(entries.keys()),
+      ...teller.readings.flatMap((one) => {
+        const problem = order.problemOf(one);
+        return problem === undefined
+          ? []
+          : `the ${one.kind} of ${Math.floor(one.startMs)} ms ${problem}`;
+      }),
+    ];
+    for (const problem of problems) this.#parts.findings.add('books-differ', problem);
+    return true;
+  }
+
+  #next(client: ModeClient): void {
+    const delayMs = untilBeatMs(this.#parts.world.cluster.scheduler.nowMs(), this.#random);
+    this.#begin(client, delayMs, async () => {
+      await this.#act(client);
+      this.#next(client);
+    });
+  }
+
+  /** Many callers do the same business at once, so that batches form. Some read meanwhile. */
+  #rush(): void {
+    const { scheduler } = this.#parts.world.cluster;
+    const random = this.#random;
+    const shapes = random.nextFloat() < 0.2 ? SHAPES : [pick(SHAPES, random)];
+    const run = async (client: ModeClient): Promise<void> => {
+      const startMs = scheduler.nowMs();
+      for (let left = RUSH.transfers; left > 0 && !this.#stopped; left--) {
+        await this.#payers.trade(client, pick(shapes, random), pick(this.#clients, random));
+        if (random.nextFloat() < 0.1) await this.#auditors.audit(client);
+        if (shapes.includes('order')) await this.#auditors.consume(client);
+      }
+      this.#parts.levels.availability.rushes.push({ startMs, endMs: scheduler.nowMs() });
+    };
+    const auditor = pick(this.#clients, random);
+    this.#begin(auditor, random.nextFloat() * LEAD_MS, () => this.#auditors.holdSnapshot(auditor));
+    // Until an upgrade is finished, a second busy key serves one call at a time.
+    for (const client of this.#payers.has('sharedLocks') ? this.#clients : [])
+      for (let i = 0; i < RUSH.callers; i++)
+        this.#begin(client, random.nextFloat() * 10, () => run(client));
+  }
+
+  #begin(client: ModeClient, delayMs: number, act: () => Promise<void>): void {
+    client.process.after(delayMs, () => {
       if (this.#stopped) return;
       this.#pending += 1;
       // Any error but a KvError is a bug, and stops the simulation.
-      void this.#act(client, random).then(() => {
-        this.#pending -= 1;
-        this.#next(client, random);
-      });
+      void act().then(() => (this.#pending -= 1));
     });
   }
 
-  async #act(caller: ModeClient, random: Random): Promise<void> {
-    const share = random.nextFloat();
-    if (share < 0.05) await this.#auditByFunction(caller);
-    else if (share < 0.1) await this.#auditBySnapshot(random);
-    else if (share < 0.25) await this.#readBalance(caller, pick(ACCOUNTS, random));
-    else if (share < 0.75 || !keepsIds(this.#parts)) await this.#transfer(caller, random);
-    else if (share < 0.9 || !this.#hasNamespaceIds()) await this.#transferTwice(caller, random);
-    else await this.#book(caller, random);
-  }
-
-  /** Makes a call of the library, and has it judged by the keys that it uses. */
-  async #call<T>(
-    { name }: ModeClient,
-    { kind, ...keys }: CallKeys & { readonly kind: string },
-    run: () => Promise<T>,
-  ): Promise<T | KvError> {
-    const startMs = this.#nowMs();
-    const end = await run().catch(expected);
-    const error = end instanceof KvError ? end : undefined;
-    const key = keys.writes?.at(-1) ?? keys.reads?.[0] ?? '';
-    const about = {
-      client: name,
-      kind,
-      key,
-      level: 'serial',
-      startMs,
-      ...SERIAL,
-      ...needsOf(keys),
-    };
-    this.#parts.levels.ended({ result: error ?? [], isRefused: end === 'refused', ...about });
-    this.#count(name, error);
-    return end;
-  }
-
-  #count(caller: string, error: KvError | undefined): void {
-    this.#counts.total += 1;
-    if (error === undefined) this.#counts.acknowledged += 1;
-    else this.#counts[error.outcome === 'unknown' ? 'unknown' : 'failed'] += 1;
-    this.#parts.world.cluster.scheduler.trace.text(`${caller} ${error?.code ?? 'ok'}`);
-  }
-
-  #nowMs(): number {
-    return this.#parts.world.cluster.scheduler.nowMs();
-  }
-
-  async #readBalance(caller: ModeClient, account: string): Promise<void> {
-    const read = async () => [(await caller.client.get(account, SERIAL)).text() ?? ''];
-    const call = { kind: 'get of a balance', reads: [account] };
-    await this.#noteReading([account], this.#call(caller, call, read));
-  }
-
-  async #auditByFunction(caller: ModeClient): Promise<void> {
-    const read = () =>
-      caller.client.transaction(
-        (t) => Promise.all(ACCOUNTS.map(async (account) => (await t.get(account)).text() ?? '')),
-        SERIAL,
-      );
-    const call = { kind: 'audit by transaction()', reads: ACCOUNTS };
-    await this.#noteReading(ACCOUNTS, this.#call(caller, call, read));
-  }
-
-  /** It goes to one node and has no retries, so only `never-succeeds` judges its failures. */
-  async #auditBySnapshot(random: Random): Promise<void> {
-    const { world, levels } = this.#parts;
-    const reading = snapshotOf(world.cluster, ACCOUNTS, random).catch(expected);
-    await this.#noteReading(ACCOUNTS, reading);
-    const end = await reading;
-    levels.successes.count('audit by snapshot', end instanceof KvError ? 'failed' : 'succeeded');
-    this.#count('snapshot', end instanceof KvError ? end : undefined);
-  }
-
-  /** Call it when the reading begins. */
-  async #noteReading(
-    accounts: readonly string[],
-    reading: Promise<readonly string[] | KvError>,
-  ): Promise<void> {
-    const startMs = this.#nowMs();
-    const values = await reading;
-    if (values instanceof KvError) return;
-    const balances = new Map(values.map((value, at) => [accounts[at]!, Number(value)]));
-    this.#readings.push({ balances, startMs, endMs: this.#nowMs() });
-    for (const problem of accounts === ACCOUNTS ? auditProblems(balances) : [])
-      this.#parts.findings.add('books-differ', `in an audit, ${problem}`);
-  }
-
-  async #transfer(caller: ModeClient, random: Random): Promise<void> {
-    const transfer = this.#chooseTransfer(random, undefined);
-    const end = await this.#pay(caller, { transfer, payment: pick(PAYMENTS, random) });
-    transfer.outcome = outcomeOf([end]);
-  }
-
-  /** A second client repeats an id, at once or afterwards, in its own way and sometimes with other keys. */
-  async #transferTwice(caller: ModeClient, random: Random): Promise<void> {
-    const id = this.#newId();
-    const first = this.#chooseTransfer(random, id);
-    const isAnyWay = this.#hasNamespaceIds();
-    const payments = isAnyWay ? PAYMENTS : [pick(PAYMENTS, random)];
-    const second = isAnyWay && random.nextFloat() < 0.3 ? this.#chooseTransfer(random, id) : first;
-    const orderOf = (transfer: Transfer, { from, to }: Transfer): Order => ({
-      transfer,
-      payment: pick(payments, random),
-      earlier: [from, to],
-    });
-    const paying = this.#pay(caller, orderOf(first, second));
-    if (random.nextFloat() < 0.5) await paying;
-    const repeat = this.#pay(pick(this.#clients, random), orderOf(second, first));
-    const ends = await Promise.all([paying, repeat]);
-    if (second === first) first.outcome = outcomeOf(ends);
-    else
-      for (const [at, transfer] of [first, second].entries())
-        transfer.outcome = ends[at] === 'repeated' ? 'not_applied' : outcomeOf([ends[at]!]);
-  }
-
-  /** Two clients race for a seat, which is then freed, so that a late copy of the loser's commit could apply. */
-  async #book(caller: ModeClient, random: Random): Promise<void> {
-    const seat = `seat-${this.#transfers.length}`;
-    const book = async (one: ModeClient): Promise<void> => {
-      const terms = { from: MERCHANT, to: MERCHANT, amount: 0, id: this.#newId() };
-      const transfer = this.#open(pick([seat, `${seat}-ticket`], random), terms);
-      transfer.outcome = outcomeOf([await this.#pay(one, { transfer, payment: bookingOf(seat) })]);
-    };
-    await Promise.all([book(caller), book(pick(this.#clients, random))]);
-    const release = { kind: 'delete of a seat', writes: [seat] };
-    await this.#call(caller, release, () => caller.client.delete(seat, SERIAL));
-  }
-
-  async #pay(caller: ModeClient, { transfer, payment, earlier }: Order): Promise<Paid | KvError> {
-    const call = { kind: payment.kind, earlier, ...payment.keysOf(transfer) };
-    const end = await this.#call(caller, call, () => payment.pay(caller.client, transfer));
-    if (end === 'applied') transfer.appliedMs ??= this.#nowMs();
-    return end;
-  }
-
-  /** Until an upgrade is finished, an id holds only for exact repeats, and stops no late commit. */
-  #hasNamespaceIds(): boolean {
-    return isAvailable(this.#parts.world.cluster.settings, 'namespaceIds');
-  }
-
-  #newId(): string {
-    return `id-${this.#transfers.length}`;
-  }
-
-  #chooseTransfer(random: Random, id: string | undefined): Transfer {
-    const customer = pick(CUSTOMERS, random);
-    const others = CUSTOMERS.filter((one) => one !== customer);
-    const other = random.nextFloat() < 0.5 ? MERCHANT : pick(others, random);
-    const [from, to] = random.nextFloat() < 0.5 ? [customer, other] : [other, customer];
-    const amount = 1 + (random.nextU32() % (from === MERCHANT ? 1_000 : 300));
-    return this.#open(customer, { from, to, amount, id });
-  }
-
-  /** Enters a transfer in the books, with a marker in the partition of `tag`. */
-  #open(tag: string, terms: Pick<Transfer, 'from' | 'to' | 'amount' | 'id'>): Transfer {
-    const marker = `{${tag}}:${this.#transfers.length}`;
-    const transfer: Transfer = { marker, startMs: this.#nowMs(), outcome: 'unknown', ...terms };
-    this.#transfers.push(transfer);
-    return transfer;
+  async #act(caller: ModeClient): Promise<void> {
+    const payers = this.#payers;
+    const share = this.#random.nextFloat();
+    const other = pick(this.#clients, this.#random);
+    if (share < 0.05) await this.#auditors.consume(caller);
+    else if (share < 0.25) await this.#auditors.audit(caller);
+    else if (share < 0.45) await payers.trade(caller, pick(SHAPES, this.#random), other);
+    else if (share < 0.75 || !keepsIds(this.#parts)) await payers.transfer(caller);
+    // Until an upgrade is finished, an id stops no late commit.
+    else if (share < 0.9 || !payers.has('namespaceIds')) await payers.transferTwice(caller, other);
+    else await payers.book(caller, other);
   }
 }
 
-/** What the calls of one transfer say of it together. */
-function outcomeOf(ends: readonly (Paid | KvError)[]): Transfer['outcome'] {
-  if (ends.includes('applied') || ends.includes('repeated')) return 'applied';
-  const isOpen = ends.some((end) => end instanceof KvError && end.outcome === 'unknown');
-  return isOpen ? 'unknown' : 'not_applied';
+/** Rushes are costly, so they aim at the faults. Only a run without any has them throughout. */
+function* rushTimes({ options, schedule }: ModeParts, random: Random): Generator<number> {
+  const everyMs = (schedule.length === 0 ? 1 : 8) * RUSH_MS;
+  const durationMs = options.minutes * 60_000;
+  for (let atMs = 0; atMs < durationMs; atMs += everyMs) yield atMs + random.nextFloat() * everyMs;
+  let freeMs = 0;
+  for (const { atMs } of schedule) {
+    if (atMs < freeMs || random.nextFloat() < 0.25) continue;
+    freeMs = atMs + RUSH_MS;
+    yield atMs - random.nextFloat() * LEAD_MS;
+  }
 }

@@ -21,9 +21,10 @@ import { chanceOf } from '../run/world.js';
 import { NAMESPACE } from '../serial/serial-calls.js';
 import { untilBeatMs } from '../serial/serial-workload.js';
 import { pick } from '../workload/key-space.js';
-import { restoreProblems, type Restored, type Transfer } from './check-books.js';
+import { restoreProblems, type Restored } from './check-books.js';
 import { MemoryBackups } from './memory-backups.js';
 import { restoreByNode } from './restore-by-node.js';
+import type { Transfer } from './transfer.js';
 
 const ORDER = {
   dir: '/backups',
@@ -106,7 +107,7 @@ export class Restores {
   /** Restores the moment of an earlier transfer, when others were in flight too. */
   async #checkEarlier(series: readonly BackupLogs[], backup: BackupLogs): Promise<void> {
     const times = [...(this.#begun.get(backup.id) ?? [])].flatMap(
-      ({ versionMs }) => versionMs ?? [],
+      ({ version }) => version?.ms ?? [],
     );
     if (times.length === 0) return;
     const namespaces = [namespaceNamed(backup.metadata.namespaces, NAMESPACE)];
@@ -147,12 +148,11 @@ export class Restores {
   }
 }
 
-/** Gives a transfer the outcome that it had at a version time. */
+/** Gives a transfer the outcome that it had at a version time. Each that has applied has its version. */
 function asOf(transfer: Transfer, atMs: number): Transfer {
-  const { outcome, versionMs } = transfer;
-  if (outcome !== 'applied') return transfer;
-  if (versionMs === undefined) return { ...transfer, outcome: 'unknown' };
-  return versionMs <= atMs ? transfer : { ...transfer, outcome: 'not_applied' };
+  const { version } = transfer;
+  const isIn = version !== undefined && version.ms <= atMs;
+  return { ...transfer, outcome: isIn ? 'applied' : 'not_applied' };
 }
 
 function newWork() {

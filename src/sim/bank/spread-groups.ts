@@ -2,6 +2,7 @@ import type { KvClient } from '../../client/client.js';
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { ClientResult } from '../../core/operations.js';
+import type { KeyState } from '../../core/snapshot.js';
 import type { Random } from '../../env/random.js';
 import { assert } from '../../stdx/assert.js';
 import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';
@@ -49,8 +50,11 @@ export class SpreadGroups implements Groups {
       return { kind: 'scanned', version: '', [cell]: value };
     }
     const keys = CELLS.map((cell) => this.keyOf(group, cell));
-    const [note = '', a = '', b = ''] = await snapshotOf(this.#cluster, keys, this.#random);
-    return { kind: 'scanned', version: '', note, a, b };
+    const states = await snapshotOf(this.#cluster, keys, this.#random);
+    // A moment need not order unrelated writes by real time, so only the bank's accounts check that it is one.
+    const at = this.#random.nextU32() % CELLS.length;
+    const value = states[at]?.value;
+    return { kind: 'scanned', version: '', [CELLS[at]!]: value ? utf8Decode(value).trimEnd() : '' };
   }
 
   /** Adds snapshots, short locks, deletions of counters, and tests of one cell that guard another. */
@@ -78,6 +82,10 @@ export class SpreadGroups implements Groups {
   }
 }
 
+export function isInGroup(key: string): boolean {
+  return /^\{(?:hot|cold)-/.test(key);
+}
+
 /** The value of a counter in the latest result that shows it. */
 function lastSeen(history: readonly SerialCall[], cell: Cell): string {
   const values = history.map(({ outcome, changes = [] }) => {
@@ -90,12 +98,12 @@ function lastSeen(history: readonly SerialCall[], cell: Cell): string {
   return values.findLast((value) => value !== undefined) ?? '';
 }
 
-/** Asks a node for a snapshot, as its Redis listener does. A missing value is empty. @throws KvError */
+/** Asks a node for a snapshot, as its Redis listener does. @throws KvError */
 export async function snapshotOf(
   cluster: SimCluster,
   names: readonly string[],
   random: Random,
-): Promise<readonly string[]> {
+): Promise<readonly KeyState[]> {
   const running = cluster.running();
   if (running.length === 0) throw new KvError('KV_UNREACHABLE', 'no node is running');
   const { node, process } = pick(running, random);
@@ -110,5 +118,5 @@ export async function snapshotOf(
   });
   if (result instanceof KvError) throw result;
   assert(result.kind === 'read' && result.snapshot !== undefined, 'the result has a snapshot');
-  return result.snapshot.entries.map(({ value }) => (value ? utf8Decode(value).trimEnd() : ''));
+  return result.snapshot.entries;
 }

@@ -14,10 +14,13 @@ export interface EndedOperation {
   readonly needs?: readonly string[] | undefined;
   /** Set for a transaction across partitions: the keys that it writes, and its id. */
   readonly locks?: readonly string[] | undefined;
+  readonly isWrite?: boolean;
   /** Whether it has returned without doing what it came for, such as a payment without funds. */
   readonly isRefused?: boolean | undefined;
   readonly level: string;
   readonly startMs: number;
+  /** Set for a read of a snapshot: when that was opened. */
+  readonly sinceMs?: number | undefined;
   /** Its id in the `lww` history. */
   readonly id?: number | undefined;
   /** The versions that it wrote or read, or why it failed. */
@@ -38,10 +41,11 @@ export interface CallKeys {
 }
 
 /** An id counts as a key, because its own partition says where its receipt is. */
-export function needsOf(call: CallKeys): Pick<EndedOperation, 'needs' | 'locks'> {
+export function needsOf(call: CallKeys): Pick<EndedOperation, 'needs' | 'locks' | 'isWrite'> {
   const { reads = [], writes = [], id, earlier = [] } = call;
   const ids = id === undefined ? [] : [id];
   const keys = [...reads, ...writes, ...earlier];
   const partitions = new Set(keys.map((key) => byteText(partitionOf(utf8Encode(key)))));
-  return { needs: [...keys, ...ids], locks: partitions.size > 1 ? [...writes, ...ids] : undefined };
+  const locks = partitions.size > 1 ? [...writes, ...ids] : undefined;
+  return { needs: [...keys, ...ids], locks, isWrite: writes.length > 0 };
 }

@@ -4,9 +4,10 @@ import type { TimedOperation } from '../data-centres/ended-operation.js';
 import { destroysRecords, machinesOf } from '../faults/fault-parts.js';
 import type { Fault, ScheduledFault } from '../faults/fault.js';
 import { isDc } from '../faults/machine-list.js';
+import { isRejectedBy } from './failing-repairs.js';
 import type { Excuse } from './findings.js';
 import { LockExcuses } from './lock-excuses.js';
-import { MachineStates, NOTICE_MS, SAMPLE_MS, type Sample } from './machine-states.js';
+import { EVERYWHERE, MachineStates, NOTICE_MS, SAMPLE_MS, type Sample } from './machine-states.js';
 import type { World } from './world.js';
 
 /** A call must succeed if a quorum is reachable for this share of its timeout. */
@@ -32,6 +33,10 @@ interface Verdicts {
 export class AvailabilityWatch {
   /** Clients of routers, whose faults are not in the schedule. */
   readonly exempt = new Set<string>();
+  /** Whether the run delays some syncs or steps, each for as long as dozens of them take. */
+  hasDelays = false;
+  /** The times of the additional callers. They make those delays add up, for all keys. */
+  readonly rushes: Pick<TimedOperation, 'startMs' | 'endMs'>[] = [];
   readonly #world: World;
   readonly #dcs: number;
   readonly #states: MachineStates;
@@ -68,7 +73,9 @@ export class AvailabilityWatch {
     const available = { operations: 0, duringCuts: 0 };
     for (const operation of this.#ended) {
       const { client, startMs } = operation;
-      const samples = this.#states.between(startMs, startMs + LIMITS.clientTotalMs);
+      // A call may take longer. Each read of a function has its own timeout, and time in a queue does not count.
+      const untilMs = Math.max(operation.endMs, startMs + LIMITS.clientTotalMs);
+      const samples = this.#states.between(startMs, untilMs);
       if (samples.length * SAMPLE_MS < LIMITS.clientTotalMs) continue;
       if (!samples.every(({ working }) => working.includes(client))) continue;
       const error = clustersFaultOf(operation);
@@ -105,17 +112,50 @@ export class AvailabilityWatch {
     const states = this.#states;
     const { startMs } = operation;
     if (this.#needsCorruptCopy(operation, error, samples)) return 'corrupt-record';
+    if (this.#needsAny(operation, samples, (name) => isRejectedBy(name, error)))
+      return 'network-fault';
     const before = states.between(startMs - LONG_CUT_MS, startMs);
     const cutMs = SAMPLE_MS * before.filter(({ faults }) => faults.some(cutsLinks)).length;
     if (cutMs >= LONG_CUT_MS && states.reachableShare(operation, before) === 0) return 'long-cut';
     const outage = states.between(startMs - NOTICE_MS - LONG_OUTAGE_MS, startMs - NOTICE_MS);
     const isLong = outage.length * SAMPLE_MS >= LONG_OUTAGE_MS;
     if (isLong && states.reachableShare(operation, outage) === 0) return 'long-outage';
+    if (this.#hasLostSnapshot(operation, error, samples)) return 'lost-snapshot';
     const needsHolder = (needs: readonly string[]): boolean =>
       states.reachableShare({ ...operation, needs }, samples) < MOST;
     if (this.#locks.strandedNeeds(operation).some(needsHolder)) return 'lost-decider';
-    const isQueued = this.#isFar(operation, samples) && this.#locks.isQueued(operation, error);
-    return isQueued ? 'far-contention' : undefined;
+    if (!this.#locks.isQueued(operation, error)) return undefined;
+    if (this.#isFar(operation, samples)) return 'far-contention';
+    const isInRush = this.rushes.some(
+      (one) => one.startMs < operation.endMs && one.endMs > startMs,
+    );
+    const isSlow = this.hasDelays && isInRush && !this.#locks.hasStalled(operation);
+    return isSlow ? 'slow-contention' : undefined;
+  }
+
+  /**
+   * Whether the ring has changed since a snapshot was opened, or no quorum has worked throughout. If all
+   * nodes have worked at its opening, and do now, the error must say that it has ended.
+   */
+  #hasLostSnapshot(operation: TimedOperation, { code }: KvError, now: readonly Sample[]): boolean {
+    const { sinceMs, endMs } = operation;
+    if (sinceMs === undefined) return false;
+    const states = this.#states;
+    const isCalm = ({ faults, view, working }: Sample): boolean =>
+      faults.length === 0 &&
+      view?.metadata.members.every(({ name }) => working.includes(name)) === true;
+    const opening = states.between(sinceMs, sinceMs + SAMPLE_MS);
+    if (code !== 'KV_SNAPSHOT_ENDED' && [...opening, ...now].every(isCalm)) return false;
+    // If no side of a partition has all ranges, the snapshot loses those of the other side.
+    const isSplit = (sample: Sample): boolean =>
+      sample.faults.some(cutsLinks) &&
+      states.isOutOfReach({ ...operation, needs: EVERYWHERE }, sample);
+    if (code === 'KV_UNAVAILABLE' && opening.some(isSplit)) return true;
+    const since = states.between(sinceMs, endMs + SAMPLE_MS);
+    const stranded = this.#locks.strandedNeeds({ ...operation, startMs: sinceMs });
+    return [operation.needs, ...stranded].some(
+      (needs) => !states.isReachableThroughout({ ...operation, needs }, since),
+    );
   }
 
   /** Whether the call has no quorum without the replicas that have reported a corrupt record. */
@@ -125,10 +165,22 @@ export class AvailabilityWatch {
     samples: readonly Sample[],
   ): boolean {
     if (this.#damagedMs > operation.startMs + LIMITS.clientTotalMs) return false;
-    const isIntact = (name: string): boolean =>
-      !error.replicas.some(({ node, state }) => node === name && state === 'corrupt');
-    const intact = samples.map((one) => ({ ...one, working: one.working.filter(isIntact) }));
-    return this.#states.reachableShare(operation, intact) < MOST;
+    return this.#needsAny(operation, samples, (name) =>
+      error.replicas.some(({ node, state }) => node === name && state === 'corrupt'),
+    );
+  }
+
+  /** Whether the call has no quorum without the nodes that have failed it. */
+  #needsAny(
+    operation: TimedOperation,
+    samples: readonly Sample[],
+    hasFailed: (name: string) => boolean,
+  ): boolean {
+    const others = samples.map((one) => ({
+      ...one,
+      working: one.working.filter((name) => !hasFailed(name)),
+    }));
+    return this.#states.reachableShare(operation, others) < MOST;
   }
 
   /** Whether each decision of the namespace crosses a link between data centres. */
@@ -150,7 +202,7 @@ export function isClustersFault(error: KvError): boolean {
 
 /** Whether the key's state, the request or the caller's clock is at fault. */
 function isCallersFault({ code, row, unsafeRetry }: KvError): boolean {
-  if (code === 'KV_SUPERSEDED' || code === 'KV_INTERNAL') return false;
+  if (['KV_SUPERSEDED', 'KV_INTERNAL', 'KV_SNAPSHOT_ENDED'].includes(code)) return false;
   return !row.retryable && unsafeRetry === undefined;
 }
 

@@ -30,6 +30,13 @@ export class Buggifier {
     return true;
   };
 
+  /** Whether a point is on that can hold up a transaction for 100 ms. */
+  delaysTransactions(): boolean {
+    const delays = (point: BuggifyPoint) =>
+      point === 'store.delayed-flush' || point.startsWith('transaction.');
+    return this.#chances.keys().some(delays);
+  }
+
   /** How often each point fired. */
   taken(): ReadonlyMap<BuggifyPoint, number> {
     return this.#taken;

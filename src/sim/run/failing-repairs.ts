@@ -6,6 +6,8 @@ import { delegating, withHandler } from './handler-tap.js';
 /** Maximum fraction of repair requests to reject. */
 const SHARE_MAX = 0.15;
 
+const REJECTED = 'the simulator rejected this repair request';
+
 /** Rejects some repair requests, before or after handling them, so that repairs abort partway. */
 export class FailingRepairs {
   readonly #random: Random;
@@ -37,5 +39,10 @@ export class FailingRepairs {
 }
 
 function refused(): KvError {
-  return new KvError('KV_OVERLOADED', 'the simulator rejected this repair request');
+  return new KvError('KV_OVERLOADED', REJECTED);
+}
+
+/** Whether a node's rejection has failed a scan, whose pages are repair requests too. */
+export function isRejectedBy(name: string, { message }: KvError): boolean {
+  return message.includes(`${name}: ${REJECTED}`);
 }

@@ -12,6 +12,8 @@ export type Excuse =
   | 'long-outage'
   | 'lost-decider'
   | 'far-contention'
+  | 'slow-contention'
+  | 'lost-snapshot'
   | 'plan-overlap'
   | 'purged-record'
   | 'late-expiry'

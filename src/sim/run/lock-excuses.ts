@@ -10,6 +10,8 @@ const RELEASE_MS = 1_000;
 const UPKEEP_MS = 2 * SERIAL_LIMITS.openMs;
 /** Until then, a coordinator may not know that a quorum is gone. */
 const DETECTION_MS = 1_000;
+/** Keys without a commit for this long have stalled. That is less than any call waits before it times out. */
+const STALL_MS = 0.8 * LIMITS.clientTotalMs;
 /** The errors of a call that has waited for locks. */
 const WAITED = ['KV_CONTENDED', 'KV_READ_TIMEOUT', 'KV_WRITE_TIMEOUT'];
 
@@ -22,6 +24,7 @@ interface Holder {
 /** Says when the locks of transactions across partitions explain why another call has failed. */
 export class LockExcuses {
   readonly #states: MachineStates;
+  /** In the order of their ends. */
   readonly #holders: Holder[] = [];
 
   constructor(states: MachineStates) {
@@ -32,32 +35,47 @@ export class LockExcuses {
     if (operation.locks !== undefined) this.#holders.push({ operation, hasFailed });
   }
 
-  /** Whether the call has waited beside a rival, for keys that other transactions got around that time. */
-  isQueued(waiter: TimedOperation, { code }: KvError): boolean {
+  /** Whether the call has waited or was refused beside a rival, for keys that other transactions got around that time. */
+  isQueued(waiter: TimedOperation, { code, outcome }: KvError): boolean {
     const { startMs, endMs } = waiter;
-    if (!WAITED.includes(code) || endMs - startMs < LIMITS.clientTotalMs / 2) return false;
-    const rivalsWithin = (marginMs: number): readonly Holder[] =>
-      this.#holders.filter(
-        ({ operation }) =>
-          operation !== waiter &&
-          operation.endMs > startMs - marginMs &&
-          operation.startMs < endMs + marginMs &&
-          usesAny(waiter, operation.needs),
-      );
-    const hasWritten = ({ operation, hasFailed }: Holder): boolean =>
-      !hasFailed && operation.isRefused !== true && operation.locks?.length !== 0;
-    return rivalsWithin(0).length > 0 && rivalsWithin(LIMITS.clientTotalMs).some(hasWritten);
+    const hasWaited = WAITED.includes(code) && endMs - startMs >= LIMITS.clientTotalMs / 2;
+    if (!hasWaited && (code !== 'KV_CONTENDED' || outcome !== 'not_applied')) return false;
+    return (
+      this.#rivalsOf(waiter, 0).length > 0 &&
+      this.#rivalsOf(waiter, LIMITS.clientTotalMs).some(hasGotKeys)
+    );
+  }
+
+  /** Whether the call's keys had no commit for `STALL_MS`, while it waited or up to its refusal. */
+  hasStalled(waiter: TimedOperation): boolean {
+    const { startMs, endMs } = waiter;
+    const fromMs = Math.min(startMs, endMs - STALL_MS);
+    const commitsMs = this.#rivalsOf(waiter, STALL_MS)
+      .filter(hasWritten)
+      .map(({ operation }) => operation.endMs)
+      .filter((atMs) => atMs > fromMs && atMs < endMs);
+    return [fromMs, ...commitsMs].some((atMs, at) => atMs <= (commitsMs[at] ?? endMs) - STALL_MS);
+  }
+
+  #rivalsOf(waiter: TimedOperation, marginMs: number): readonly Holder[] {
+    return this.#holders.filter(
+      ({ operation }) =>
+        operation !== waiter &&
+        operation.endMs > waiter.startMs - marginMs &&
+        operation.startMs < waiter.endMs + marginMs &&
+        usesAny(waiter, operation.needs),
+    );
   }
 
   /**
    * Finds the transactions that a fault may have stopped in mid-flight, while they held a key of
-   * `waiter` for a write. For each, it returns the keys of both, because any may be the decider's.
+   * `waiter`. For each, it returns the keys of both, because any may be the decider's.
    */
   strandedNeeds(waiter: TimedOperation): readonly (readonly string[])[] {
     const { needs = [] } = waiter;
     return this.#holders
       .filter(({ operation }) => operation !== waiter && operation.startMs < waiter.endMs)
-      .filter(({ operation }) => usesAny(waiter, operation.locks))
+      .filter(({ operation }) => usesAny(waiter, lockedFor(waiter, operation)))
       .filter((holder) => this.#mayBeStranded(holder) && !this.#isFreed(holder, waiter.startMs))
       .map(({ operation }) => [...needs, ...(operation.needs ?? [])]);
   }
@@ -66,7 +84,7 @@ export class LockExcuses {
     const { startMs, endMs } = operation;
     const during = new Set(this.#states.between(startMs, endMs + RELEASE_MS));
     const isCalm = during.size === 1 && [...during].every(({ excuse }) => excuse === undefined);
-    if (isCalm && !hasFailed) return false;
+    if (!hasFailed) return !isCalm;
     // A transaction that never had its quorums must lock nothing.
     const since = new Set(this.#states.between(startMs - DETECTION_MS, endMs));
     return ![...since].every((sample) => this.#states.isOutOfReach(operation, sample));
@@ -82,6 +100,22 @@ export class LockExcuses {
   }
 }
 
+/** A transaction whose condition fails has had its keys too. */
+function hasGotKeys({ operation, hasFailed }: Holder): boolean {
+  return !hasFailed && operation.locks?.length !== 0;
+}
+
+function hasWritten(holder: Holder): boolean {
+  return hasGotKeys(holder) && holder.operation.isRefused !== true;
+}
+
+/** A key that ends with a colon stands for a range. */
 function usesAny({ needs = [] }: TimedOperation, keys: readonly string[] = []): boolean {
-  return keys.some((key) => needs.includes(key));
+  const covers = (a: string, b: string): boolean => a === b || (a.endsWith(':') && b.startsWith(a));
+  return keys.some((key) => needs.some((one) => covers(key, one) || covers(one, key)));
+}
+
+/** A transaction that writes also locks the keys that it only tests, but not against readers. */
+function lockedFor(waiter: TimedOperation, holder: TimedOperation): readonly string[] | undefined {
+  return waiter.isWrite === true && holder.isWrite === true ? holder.needs : holder.locks;
 }

@@ -13,8 +13,12 @@ import type { World } from './world.js';
 export const SAMPLE_MS = 250;
 /** A node needs this long to see free space again, or a replica that has long been away. */
 export const NOTICE_MS = 5_000;
+/** A call on the whole namespace is judged by these keys, which lie on all sets of owners. */
+export const EVERYWHERE = Array.from({ length: 128 }, (_, i) => `probe-${i}`);
 /** Nodes refuse to work with clocks that are twice this far apart. */
 const CLOCK_MS = 4_000;
+/** A client is served until its clock is 10 s from a node's. */
+const CLIENT_CLOCK_MS = 7_000;
 /** Time for every node to learn of a step of a clock. */
 const CLOCKS_SETTLE_MS = 20_000;
 /** Faults that impair a running node, and that its readiness may not show. */
@@ -99,6 +103,25 @@ export class MachineStates {
     });
   }
 
+  /** Whether the same replicas, on the same ring, make the operation reachable in all samples. */
+  isReachableThroughout(operation: EndedOperation, samples: readonly Sample[]): boolean {
+    const [first] = samples;
+    const ringOf = ({ view }: Sample) => view?.metadata.placementEpoch;
+    if (
+      first === undefined ||
+      samples.some((one) => one.excuse !== undefined || ringOf(one) !== ringOf(first))
+    )
+      return false;
+    const faults = [...new Set(samples.flatMap((one) => one.faults))];
+    // A node may restart between two samples.
+    const working = first.working.filter(
+      (name) =>
+        samples.every((one) => one.working.includes(name)) &&
+        !faults.some((one) => 'node' in one && one.node === name),
+    );
+    return this.isReachable(operation, { ...first, working, faults });
+  }
+
   /** Whether no node can have reached all quorums of the operation, even through other nodes. */
   isOutOfReach(operation: EndedOperation, { view, alive, faults }: Sample): boolean {
     const groups = this.#groupsOf(operation, view);
@@ -142,7 +165,7 @@ export class MachineStates {
           metrics.value('kv_node_recovering_ranges') === 0,
       );
     const working = [...nodes.map(({ process }) => process), ...clients.values()]
-      .filter((one) => !one.paused() && this.#isRight(one.clock))
+      .filter((one) => !one.paused() && this.#isRight(one.clock, clients.has(one.name)))
       .map(({ name }) => name)
       .filter((name) => !impaired.includes(name));
     const alive = cluster
@@ -172,8 +195,9 @@ export class MachineStates {
     return isSkewed ? 'wrong-clocks' : undefined;
   }
 
-  #isRight(clock: MachineClock): boolean {
-    return Math.abs(clock.wallMs() - this.#trueClock.wallMs()) < CLOCK_MS;
+  #isRight(clock: MachineClock, isClient = false): boolean {
+    const offMs = Math.abs(clock.wallMs() - this.#trueClock.wallMs());
+    return offMs < (isClient ? CLIENT_CLOCK_MS : CLOCK_MS);
   }
 }
 

@@ -5,6 +5,7 @@ import { purgePolicyOf } from '../../core/repair/purge-policy.js';
 import { REPAIR_LIMITS } from '../../core/repair/repair-limits.js';
 import type { ClusterSettings } from '../../core/settings.js';
 import type { Random } from '../../env/random.js';
+import { LOG_LIMITS } from '../../store/api/format.js';
 import { replicationOf, withLinks } from '../data-centres/layout.js';
 import type { ScheduledFault } from '../faults/fault.js';
 import { dcOf, hostOf, rackOf } from '../faults/machine-list.js';
@@ -19,6 +20,7 @@ import type { SimOptions } from './sim-options.js';
 import { chanceOf } from './world.js';
 
 const MINUTE_MS = 60_000;
+const WITH_RECEIPTS: ReadonlySet<SimOptions['mode']> = new Set(['serial', 'redis', 'bank']);
 
 /** Builds the cluster of a seed, with its settings, network and layout. */
 export function clusterOf(scheduler: Scheduler, options: SimOptions): SimCluster {
@@ -34,6 +36,13 @@ export function clusterOf(scheduler: Scheduler, options: SimOptions): SimCluster
   // One seed in seven runs as in an upgrade that is not finished.
   const format = seed % 7 === 6 ? OLDEST_SERVED_FORMAT : FINISHED_FORMAT;
   cluster.settings = finishUpgrade(cluster.settings, 0, format);
+  // The small log allows no garbage for receipts, so its collector moves them all in every pass. In a
+  // long run, that would take most of the time.
+  if (options.minutes >= 2 && WITH_RECEIPTS.has(options.mode)) {
+    const { receiptBytes = 0 } = LOG_LIMITS.garbage;
+    const garbage = { ...cluster.logLimits.garbage, receiptBytes };
+    cluster.logLimits = { ...cluster.logLimits, garbage };
+  }
   // Without faults, the purge must not rely on the simulator's short repair cycle.
   if (options.churn === true && options.faults === 'none')
     cluster.startOptions = { ...cluster.startOptions, repairCycleMs: REPAIR_LIMITS.cycleMs };

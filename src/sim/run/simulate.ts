@@ -226,6 +226,7 @@ class Simulation {
     if (this.#options.feed === true) await this.#startFeed();
     this.#injector.schedule(this.#schedule);
     this.#monitor.start(this.#schedule);
+    this.#levels.availability.hasDelays = this.#buggifier.delaysTransactions();
     this.#levels.availability.start(this.#schedule);
     // The operator drops voters, and the drill leaves none to spare.
     if (!hasDrill) this.#operator.start();

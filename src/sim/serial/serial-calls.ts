@@ -1,7 +1,7 @@
 import type { KvClient } from '../../client/client.js';
 import { KvError } from '../../core/errors.js';
 import type { NamespaceSpec } from '../../core/metadata/cluster-metadata.js';
-import type { Condition, Transaction, TransactionWrite } from '../../core/transaction.js';
+import type { KeyCondition, Transaction, TransactionWrite } from '../../core/transaction.js';
 import { formatVersion, parseVersion, type Version } from '../../core/version/version.js';
 import { assert } from '../../stdx/assert.js';
 import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';
@@ -123,7 +123,7 @@ export function transactionOf({
   layout = ONE_TAG,
   tests = [],
   changes = [],
-}: TargetedIntent): Transaction {
+}: TargetedIntent): Transaction<KeyCondition> {
   const bytesOf = ({ cell }: Test | Change): Uint8Array =>
     utf8Encode(layout.keyOf(partition, cell));
   return {
@@ -143,7 +143,7 @@ function write(client: KvClient, intent: TargetedIntent): Promise<Result> {
   return client.transact({ conditions, writes }, { namespace: NAMESPACE, id });
 }
 
-function conditionOf(key: Uint8Array, test: Test): Condition {
+function conditionOf(key: Uint8Array, test: Test): KeyCondition {
   if ('atLeast' in test)
     return { key, kind: 'number', comparison: '>=', operand: BigInt(test.atLeast) };
   const version = parseVersion(test.version ?? '');

@@ -24,6 +24,8 @@ export type { HashTree } from '../hash-tree/hash-tree.js';
 export type { HashedHead } from '../hash-tree/range-scan.js';
 export type { SlotState } from '../hash-tree/slot-check.js';
 export { DurableHlc } from '../hlc-service.js';
+export { keptBefore, keptName } from '../kept/kept-format.js';
+export { clearKept, PastRecords } from '../kept/past-records.js';
 export type { KeyCounts } from '../key-counts.js';
 export type { DroppedFrames } from '../loss/dropped-frames.js';
 export type {

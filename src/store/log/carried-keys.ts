@@ -1,6 +1,7 @@
 import type { KeyBounds, Storage } from '../../env/storage.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { compareBytes } from '../../stdx/bytes.js';
+import { ChurnMap } from '../../stdx/churn-map.js';
 import { SYSTEM_KEYS, unsealU48 } from '../system-keys.js';
 import type { FrameOperation } from './frame.js';
 import { GAP_KEY, isOwnKey, SAVED_KEY, WHOLE_KEY } from './own-keys.js';
@@ -13,7 +14,7 @@ type RawPut = Extract<FrameOperation, { readonly kind: 'put-raw' }>;
  * a scan of the index would step over every overwritten version while all writes wait.
  */
 export class CarriedKeys {
-  readonly #puts = new Map<string, RawPut>();
+  readonly #puts = new ChurnMap<string, RawPut>();
 
   static async read(index: Storage): Promise<CarriedKeys> {
     const carried = new CarriedKeys();
@@ -31,7 +32,7 @@ export class CarriedKeys {
   }
 
   all(): readonly RawPut[] {
-    return [...this.#puts.values()];
+    return this.#puts.entries().map(([, put]) => put);
   }
 
   /** Returns the keys of a range that hold an intact number. */

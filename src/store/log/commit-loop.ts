@@ -169,7 +169,7 @@ export class CommitLoop {
       if (record !== undefined) record.entry = entry;
       else if (entry !== undefined) entries.push(entry);
       carried.apply(operation);
-      if (operation.kind === 'remove' && operation.removal !== undefined) {
+      if (operation.kind === 'remove' && operation.removal?.group !== undefined) {
         removed.add(operation.removal.group, replaced.segment, replaced.bytes);
         removed.addEntry(operation.removal.group, segment, removalBytesOf(operation.key));
       }

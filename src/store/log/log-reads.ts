@@ -113,6 +113,7 @@ export class LogReads {
 
   async readPage(range: PageRange): Promise<StoragePage> {
     const page: StorageEntry[] = [];
+    const frames = range.forRemoval === true ? this.#places.frames : undefined;
     let leftBytes = range.maxBytes;
     try {
       for await (const entry of this.#proposals.iterate(range)) {
@@ -125,7 +126,7 @@ export class LogReads {
       throw error;
     }
     const until = leftBytes < 0 || page.length === range.limit ? page.at(-1)?.key : undefined;
-    return { entries: await this.#values.entries(page, range.asStored), until };
+    return { entries: await this.#values.entries(page, range.asStored, frames), until };
   }
 
   async *#readPages(

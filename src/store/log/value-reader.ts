@@ -51,8 +51,12 @@ export class ValueReader {
     return keys.map((key) => (entries[next]?.key === key ? entries[next++]?.value : undefined));
   }
 
-  /** Resolves a page of index entries. See `PageRange` for `asStored`. */
-  async entries(page: readonly StorageEntry[], asStored = false): Promise<PageEntry[]> {
+  /** Resolves a page of index entries. See `PageRange` for `asStored`, and `seenOf` for `frames`. */
+  async entries(
+    page: readonly StorageEntry[],
+    asStored = false,
+    frames?: number,
+  ): Promise<PageEntry[]> {
     const held = page.map(({ key, value }) => valueOrPlace(key, value));
     const places = held.filter((one): one is Place => !(one instanceof Uint8Array));
     const large = places.length === 0 ? [] : await readPlaces(this.#parts.files, places);
@@ -61,7 +65,8 @@ export class ValueReader {
       const { key } = page[at]!;
       const place = held[at]!;
       if (place instanceof Uint8Array) {
-        entries.push({ key, value: place, savedBytes: 0 });
+        const seen = frames === undefined ? undefined : seenOf(page[at]!, frames);
+        entries.push({ key, value: place, savedBytes: 0, seen });
         continue;
       }
       const stored = large[next++];

@@ -1,7 +1,7 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
-import { hotJson } from '../../host/hot-json.js';
+import { hotJson, latencyJson } from '../../host/hot-json.js';
 import { formatStamp } from '../text/format.js';
 import { shownFacts, type State } from '../state/state.js';
 import { shownHot } from '../views/Hot.js';
@@ -13,8 +13,9 @@ import { shownLatency } from '../views/Latency.js';
  */
 export async function saveSnapshot(state: State, text: string, folder: string): Promise<string> {
   const { tick, events, jobs } = shownFacts(state);
-  // Keys are data, so only a snapshot of the Hot view has them.
+  // Keys are data, so only the snapshot of a view that shows them has them.
   const hot = state.view === 'hot' ? shownHot(state) : undefined;
+  const latency = state.view === 'latency' ? shownLatency(state)?.view : undefined;
   const at = state.frozen?.at ?? state.now;
   const name = `kv-dashboard-${formatStamp(at.wallMs)}`;
   const document = {
@@ -32,7 +33,7 @@ export async function saveSnapshot(state: State, text: string, folder: string): 
       repairs: [...jobs.byNode.values()].flatMap((one) => one.jobs?.repairs ?? []),
       otherJobs: [...jobs.byNode.values()].flatMap((one) => one.jobs?.others ?? []),
       events,
-      latency: state.view === 'latency' ? shownLatency(state)?.view : undefined,
+      latency: typeof latency === 'object' ? latencyJson(latency) : latency,
       hot: hot?.view && { ...hotJson(hot.view, hot.query, 'utf8'), uncounted: hot.view.uncounted },
     },
   };

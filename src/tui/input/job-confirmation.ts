@@ -39,7 +39,8 @@ export function confirmCancel({ of }: JobRow): Command {
   if (kind === 'restart') return refuse(`stop its command, then cancel job ${job} from a shell`);
   const ended = hasEnded(of.job);
   if (ended !== undefined) return refuse(ended);
-  return requestConfirmation({ of: 'job', job, kind, node, summary: 'completed work is kept' });
+  const summary = kind === 'snapshot' ? 'its readers fail' : 'completed work is kept';
+  return requestConfirmation({ of: 'job', job, kind, node, summary });
 }
 
 function cancelPlan(plan: PlanView): Command {

@@ -53,10 +53,12 @@ async function cancelJob(
   source: Source,
   { nodes }: CommandTargets,
 ): Promise<ActEnd> {
-  const driver = nodes.find(({ name }) => name === node);
+  // No node drives a snapshot, so any can end it.
+  const driver = nodes.find(({ name, report }) => (kind === 'snapshot' ? report : name === node));
   if (driver === undefined)
     return { text: `${node}, which runs ${job}, is no longer a member`, bad: true };
   const after = await withDeadline(source.cancelJob({ job, kind }, driver), ACT_MS, LATE);
+  if (kind === 'snapshot') return { text: `${job} ended: its space is freed`, bad: false };
   if (after === undefined) return { text: `${node} no longer has a record of ${job}`, bad: true };
   if (after.state === 'cancelled')
     return { text: `${job} cancelled: completed work is kept`, bad: false };

@@ -3,6 +3,7 @@ import { changesText, hasCause } from '../../wording/plan-text.js';
 import { jobOf } from '../../core/rebalance/topology-plan.js';
 import type { PlannedChangeView, PlanView } from '../../core/rebalance/topology-views.js';
 import { interruptedJobs, repairJob } from '../../wording/job-progress.js';
+import { openSnapshots, snapshotJob } from '../../wording/snapshot-job.js';
 import { isActive, type JobView, type NodeJobs } from '../../core/views/job-views.js';
 import type { RepairJobView } from '../../core/repair/repair-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
@@ -70,7 +71,7 @@ export function allJobs(facts: Facts): readonly JobRow[] {
     const repair = repairs.find(({ id }) => id === job.job);
     byId.set(`${job.job} ${job.node}`, row(job, repair));
   }
-  const ofNodes = [...byId.values()];
+  const ofNodes = [...byId.values(), ...openSnapshots(status).map((one) => row(snapshotJob(one)))];
   return [
     ...(plan
       ? [planRow(plan, status, facts), ...interruptedJobs(plan).map((one) => row(one))]

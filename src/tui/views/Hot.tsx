@@ -1,6 +1,6 @@
 import type { ReactNode } from 'react';
 import { HOT_LIMITS } from '../../core/hot/hot-limits.js';
-import type { HotKeyView } from '../../core/hot/hot-views.js';
+import { isContended, type HotKeyView } from '../../core/hot/hot-views.js';
 import { keyText } from '../../stdx/inert-text.js';
 import { countOf, namesText } from '../../stdx/wording.js';
 import { HOT_FIGURES } from '../../wording/figure-columns.js';
@@ -45,11 +45,13 @@ export function Hot({ state }: StateProps): ReactNode {
   const facts = shownHot(state);
   const view = facts?.view;
   const hot = view?.keys.filter(isHot).length ?? 0;
+  const contended = view?.keys.filter(isContended).length ?? 0;
   return (
     <>
       <Fitting>
         <Text role="bold">{state.peaks ? 'peaks of the last hour' : 'last 10 seconds'}</Text>
         {view && <Text role={hot === 0 ? 'ok' : 'warn'}>{hot} hot</Text>}
+        {contended > 0 && <Text role="warn">{contended} contended</Text>}
         {view && <Text>counted on {countOf(view.nodes, 'node')}</Text>}
         <Text role="dim">a key is hot from {HOT_LIMITS.hotPerSecond}/s</Text>
       </Fitting>
@@ -62,7 +64,10 @@ export function Hot({ state }: StateProps): ReactNode {
       {all.length === 0 ? (
         <NoKeys facts={facts} />
       ) : (
-        <Table {...table} mark={(row) => span(isHot(row) ? '!' : ' ', 'warn')} />
+        <Table
+          {...table}
+          mark={(row) => span(isHot(row) || isContended(row) ? '!' : ' ', 'warn')}
+        />
       )}
     </>
   );
@@ -87,7 +92,7 @@ export function shownHot(state: State): HotFacts | undefined {
 }
 
 function columnsOf({ peaks }: State, rows: readonly Row[]): readonly Column<Row>[] {
-  const { reads, writes, share, limited, load } = HOT_FIGURES;
+  const { reads, writes, waiters, share, limited, load } = HOT_FIGURES;
   const peak = figureColumn<Row>({
     id: 'peak',
     title: 'PEAK AT',
@@ -97,7 +102,7 @@ function columnsOf({ peaks }: State, rows: readonly Row[]): readonly Column<Row>
   return [
     longTextColumn(rows, { id: 'key', max: 60, text: ({ text }) => text }),
     longTextColumn(rows, { id: 'namespace', max: 24, text: ({ namespace }) => namespace }),
-    ...[reads, writes, share].map(sharedColumn),
+    ...[reads, writes, ...(rows.some(isContended) ? [waiters] : []), share].map(sharedColumn),
     longTextColumn(rows, {
       id: 'replicas',
       max: 40,

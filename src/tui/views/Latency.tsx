@@ -2,8 +2,10 @@ import type { ReactNode } from 'react';
 import type { LatencyFigures, LatencyView, NodeLatency } from '../../core/latency/latency-views.js';
 import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import { formatLatency, UNKNOWN } from '../../stdx/figures.js';
+import { keyText } from '../../stdx/inert-text.js';
 import { figuresOf, type Figure } from '../../wording/figure-columns.js';
 import { directText } from '../../wording/direct-text.js';
+import { contendedText } from '../../wording/hot-text.js';
 import {
   backgroundText,
   headlineOf,
@@ -122,6 +124,7 @@ function diagnosisOf(view: LatencyView, state: State): readonly Span[] {
   const advice = hints.map((command) => rowsOf(`try: ${pasted(command, state)}`, 'dim'));
   const direct = directText(view);
   for (const more of [
+    ...contendedText(view.contendedKeys, keyText).map((text) => rowsOf(text, 'warn')),
     ...advice.filter(({ length }) => length === 1),
     ...others.map(({ message }) => rowsOf(`also: ${message}`)),
     ...(direct === undefined ? [] : [rowsOf(direct, 'dim')]),

@@ -40,6 +40,7 @@ const GROUPS: readonly (readonly Row[])[] = [
     ['namespace alter orders --no-default-ttl', 0, /orders/],
     ['namespace alter orders --replication 3', 0, /already/],
     ['namespace abandon-restore orders', 2, /no unfinished restore/],
+    ['namespace accept-copy orders', 0, /not marked/],
     ['namespace drop orders --confirm orders', 0, /orders/],
   ],
   [
@@ -59,6 +60,8 @@ const GROUPS: readonly (readonly Row[])[] = [
     ['namespace create accounts --mode serial', 0, /accounts/],
     ['add k 41 -n accounts', 0, /41/],
     ['txn --if k>=41 --add k=1 -n accounts', 0, /42/],
+    ['snapshot open -n accounts --lease 1s', 0, /^[0-9a-f]+$/m],
+    ['snapshot close 00 -n accounts', 2, /token/],
   ],
   [
     ['namespace create carts --mode siblings', 0, /carts/],

@@ -22,6 +22,9 @@ it('a command says that it ends the way back before it does, and only then', asy
     stderr: expect.not.stringContaining('cannot downgrade') as unknown,
   });
 
+  for (const line of [`export -n plain -o ${stage.dir}/plain.jsonl`, 'get a b -n plain'])
+    expect((await kv(line)).document).toMatchObject({ warnings: [{ code: 'KV_NO_SNAPSHOT' }] });
+
   const terminal = new TerminalSession(
     `node bin/run.js cluster upgrade --finish -e ${n1.ready.listen}`,
   );

@@ -178,3 +178,24 @@ it('a watch continues on a new connection, with the events that it missed', asyn
   }
   expect(messages.filter((message) => message.includes('missed'))).toHaveLength(1);
 });
+
+it('a node shows that it is busy while a call waits in a line, for longer than one attempt', async () => {
+  const transport = new GrpcClientTransport(systemEnv());
+  const connection = transport.connect(node);
+  const holders = transport.connect(node);
+  onTestFinished(() => {
+    for (const one of [connection, holders]) one.close();
+  });
+  const key = Uint8Array.of(1);
+  const takeTurn = (by: typeof connection, logical: number) =>
+    new Promise((done) => {
+      const turn = { age: { ms: Date.now(), logical, writerHi: 1, writerLo: 1 }, holdMs: 1_000 };
+      const query = { key, keys: [key], keysOnly: false, turn, level: '', trace: false };
+      by.operate({ kind: 'snapshot', ...SERIAL, ...query }, 30_000, done);
+    });
+  await takeTurn(holders, 0);
+  const ahead = [takeTurn(holders, 1), takeTurn(holders, 2), takeTurn(holders, 3)];
+  await ahead[0];
+  expect(await takeTurn(connection, 4)).toMatchObject({ kind: 'read' });
+  await Promise.all(ahead);
+});

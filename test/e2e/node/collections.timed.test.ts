@@ -77,6 +77,37 @@ it('a backlog does not send later requests to the old generation', async () => {
   expect(Math.abs(parseInt(stdout))).toBeLessThan(1024 * 1024);
 });
 
+/** Counts the full collections of a program with a cache, while 200 MiB of its buffers grow old and die. */
+async function collectionsBeside(cacheMiB: number, isCounted: boolean): Promise<number> {
+  const program = `
+    import { setImmediate } from 'node:timers/promises';
+    const heap = await import(${JSON.stringify(HEAP)});
+    heap.tuneHeap();
+    if (${isCounted}) heap.countBuffersWithHeap();
+    globalThis.live = Array.from({ length: 300_000 }, (_, id) => ({ id }));
+    globalThis.cache = new ArrayBuffer(${cacheMiB} * 2 ** 20);
+    const kept = [];
+    for (let turn = 0; turn < 500; turn++) {
+      if (turn === 100) console.log('warm');
+      kept[turn % 50] = Buffer.allocUnsafeSlow(2 ** 19);
+      for (let n = 0; n < 64; n++) globalThis.young = Buffer.allocUnsafeSlow(2 ** 15);
+      await setImmediate();
+    }`;
+  const flags = ['--max-old-space-size=2048', '--trace-gc', '--input-type=module'];
+  const { stdout } = await promisify(execFile)(process.execPath, [...flags, '-e', program]);
+  return stdout.slice(stdout.indexOf('warm')).split('Mark-Compact').length - 1;
+}
+
+it('buffers that grow old cause few full collections beside a usual cache', async () => {
+  expect(await collectionsBeside(1_024, false)).toBeGreaterThan(2);
+  expect(await collectionsBeside(1_024, true)).toBeLessThan(2);
+});
+
+it('a cache that is far larger than the heap does not keep V8 collecting', async () => {
+  const usual = await collectionsBeside(5_120, false);
+  expect(await collectionsBeside(5_120, true)).toBeLessThan(1.5 * usual);
+});
+
 it('V8 does not start to shrink the heap of a node, as it does for other programs', async () => {
   // V8 may log one look at the heap, after which a reducer that is off does not wait.
   const active = /Memory reducer: (?:waiting|started)/;

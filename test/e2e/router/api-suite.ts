@@ -88,6 +88,31 @@ export function describeApi(server: string, address: () => string): void {
       });
     });
 
+    it('tests ranges and returns the keys of appends, in a session and in a unary call', async () => {
+      const [options, prefix] = [{ namespace: 'serial' }, key('jobs:')];
+      const first = await kv.transaction(
+        async (t) => t.append(prefix, String(await t.scan({ prefix }).count())),
+        options,
+      );
+      const { version } = await kv.get(first.key, options);
+      const keys = [{ key: first.key, version: versionToBytes(version) }];
+      const range = { prefix: utf8Encode(prefix), from: NONE, to: NONE, keys };
+      const part = { key: utf8Encode(prefix), value: NONE };
+      const append = () =>
+        unaryCall(grpc, KvService.transact, {
+          ...addressed('', 'serial'),
+          version: NONE,
+          transaction: {
+            conditions: [{ ...part, kind: 'range', version: NONE, operand: '', range }],
+            writes: [{ ...part, kind: 'append', value: utf8Encode('1'), amount: '' }],
+          },
+        });
+      const [second = NONE] = (await append()).serial?.appendedKeys ?? [];
+      const jobs = await kv.getMany([first.key, second], options);
+      expect(jobs.map((job) => job.text())).toEqual(['0', '1']);
+      await expect(append()).rejects.toThrow('is new');
+    });
+
     it('keeps siblings until a write has seen them', async () => {
       const options = { namespace: 'siblings' };
       for (const value of ['x', 'y']) await kv.put(key('s'), value, options);

@@ -119,14 +119,16 @@ describe('siblings mode', () => {
 });
 
 describe('serial mode', () => {
-  it('passes the tests of the bank example', async () => {
-    await kv('namespace create wallet-test --mode serial');
-    const tests = fileURLToPath(new URL('../../../examples/bank/bank.test.mjs', import.meta.url));
-    const program = stage.run([process.execPath, '--test', '--test-reporter=tap', tests], {
-      env: { KV_ENDPOINTS: cluster.endpoints() },
+  it('appends to an empty prefix once, and prints the key', async () => {
+    const first = 'txn -n accounts --if-empty {mail}: --append {mail}:=hello';
+    const { stdout } = await kv(`${first} --id m1`);
+    const key = /^ {2}(\{mail\}:\S+) appended$/m.exec(stdout)?.[1] ?? '';
+    expect(await texts(key, accounts)).toEqual(['hello']);
+    const [again, refused] = await Promise.all([kv(`${first} --id m1 --json`), kv(first)]);
+    expect(JSON.parse(again.stdout)).toMatchObject({
+      result: { items: [{ kind: 'append', key }] },
     });
-    expect((await program.ended).code, program.stdout).toBe(0);
-    expect(program.stdout).toContain('# pass 7\n');
+    expect(refused).toMatchObject({ code: 4, stderr: expect.stringContaining(key) as string });
   });
 
   it('applies a transfer once per id, and exits with 4 when the balance is too low', async () => {

@@ -230,6 +230,7 @@ describe('a session with a node', () => {
           admin: {} as never,
           scan: neverCalled,
           changes: neverCalled,
+          lease: neverCalled,
           forward: neverCalled,
         },
       },

@@ -77,7 +77,8 @@ it.each(METHODS)(
     expect(await pagesIn(await open(1))).toBe(1);
     await expect.poll(() => calls[0]?.rstCode, WAIT).toBe(constants.NGHTTP2_ENHANCE_YOUR_CALM);
     calls.at(-1)?.session?.destroy();
-    await expect.poll(heldPages, WAIT).toBe(0);
+    // Node.js can miss the end of a socket that is reset during a write. Keepalive then closes it within 15 s.
+    await expect.poll(heldPages).toBe(0);
   },
 );
 

@@ -5,6 +5,7 @@ import { loadSync } from '@grpc/proto-loader';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import { SECURITY_STAGES } from '../../../src/core/security/security-state.js';
+import { Run } from '../../../src/generated/kv/peer/v1/run.js';
 import { AdminService } from '../../../src/generated/kv/v1/admin.js';
 import { AccessGate } from '../../../src/server/grpc/access-gate.js';
 import { ACCESS_RULES } from '../../../src/server/grpc/access-rules.js';
@@ -43,6 +44,11 @@ type Row = readonly [method: string, allowed: readonly string[], fields?: object
 /** The limit of `orders`. It has none for keys. */
 const LIMIT = { count: 5, periodMs: 1000 };
 
+const COMMIT = {
+  token: Run.encode({ ...Run.decode(new Uint8Array(0)), version: new Uint8Array(16) }).finish(),
+  id: 'payment',
+};
+
 const ALTERATIONS: readonly (readonly [allowed: readonly string[], fields: object])[] = [
   [ORDERS_OPERATORS, { defaultLevel: 'one', compression: 'snappy' }],
   [ORDERS_OPERATORS, { defaultLevel: 'one', limit: LIMIT, keyLimit: {} }],
@@ -53,16 +59,29 @@ const ALTERATIONS: readonly (readonly [allowed: readonly string[], fields: objec
 
 const ROWS: readonly Row[] = [
   ['Kv/Session', [...USERS, 'router']],
-  ...['Kv/Get', 'Kv/Exists', 'Kv/Scan', 'Kv/Changes', 'Admin/Owners', 'Restore/ListIds'].flatMap(
-    (method): Row[] => [
-      [method, READERS],
-      [method, ORDERS_READERS, ORDERS],
-    ],
-  ),
+  ...[
+    'Kv/Get',
+    'Kv/Exists',
+    'Kv/GetMany',
+    'Kv/ReadKeys',
+    'Kv/ReadRange',
+    'Kv/OpenSnapshot',
+    'Kv/RenewSnapshot',
+    'Kv/CloseSnapshot',
+    'Kv/Scan',
+    'Kv/Changes',
+    'Admin/Owners',
+    'Restore/ListIds',
+  ].flatMap((method): Row[] => [
+    [method, READERS],
+    [method, ORDERS_READERS, ORDERS],
+  ]),
   ...['Kv/Put', 'Kv/Delete', 'Kv/Transact'].flatMap((method): Row[] => [
     [method, WRITERS, { transaction: {} }],
     [method, ORDERS_WRITERS, { transaction: {}, ...ORDERS }],
   ]),
+  ['Kv/Commit', WRITERS, COMMIT],
+  ['Kv/Commit', ORDERS_WRITERS, { ...COMMIT, ...ORDERS }],
   ['Admin/Describe', [...USERS, 'node', 'router']],
   ...['Status', 'Ring', 'Gossip', 'Node', 'Events', 'Tick', 'Watch', 'Storage'].map(
     (method): Row => [`Admin/${method}`, USERS],
@@ -101,6 +120,7 @@ const ROWS: readonly Row[] = [
   ['Admin/Settings', OPERATORS, { finishesUpgrade: true }],
   ['Admin/ChangeTopology', OPERATORS, ORDERS],
   ['Admin/Drain', OPERATORS],
+  ['Admin/EndSnapshot', OPERATORS],
   ['Admin/Forward', OPERATORS, { method: 'FromALaterRelease' }],
   ['Admin/Backup', USERS, { action: 'status' }],
   ['Admin/Backup', ADMINS, { action: 'create' }],

@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { KvClient } from '../../../src/client/client.js';
 import { Dispatcher } from '../../../src/client/operations/dispatcher.js';
 import { KvError } from '../../../src/core/errors.js';
@@ -9,35 +9,70 @@ import { StepDraft } from '../../../src/node/serial/transactions/step-draft.js';
 import { StepRouter } from '../../../src/node/serial/transactions/step-router.js';
 import { TransactionCoordinator } from '../../../src/node/serial/transactions/transaction-coordinator.js';
 import { InFlight } from '../../../src/restore/by-node/in-flight.js';
-import { LogReader } from '../../../src/restore/log-reader.js';
+import { Reading } from '../../../src/sim/bank/reading.js';
+import { ACCOUNTS, SHOP } from '../../../src/sim/bank/transfer.js';
 import { utf8Decode } from '../../../src/stdx/bytes.js';
-import { both, expectCaught, inMethod, scripted } from '../../support/sim/find-violation.js';
+import { both, expectCaught, inMethod, named, scripted } from '../../support/sim/find-violation.js';
+
+const planted = vi.hoisted(() => ({ mistake: undefined as 'late moment' | undefined }));
+
+vi.mock(import('../../../src/restore/merge-logs.js'), async (original) => {
+  const right = await original();
+  const mergeLogs: typeof right.mergeLogs = (parts) =>
+    right.mergeLogs(
+      planted.mistake === undefined || parts.atMs === undefined
+        ? parts
+        : { ...parts, atMs: parts.atMs + 1_000 },
+    );
+  return { ...right, mergeLogs };
+});
 
 const CALM = { mode: 'bank', nodes: 3, clients: 4, minutes: 0.3, faults: 'none' } as const;
 
+const MARKER = /\}:\d+$/;
+
+function transfersFailWith(error: KvError) {
+  return inMethod(
+    Dispatcher.prototype,
+    'run',
+    (run) =>
+      async function (this: Dispatcher, request, options) {
+        const isTransfer =
+          request.kind === 'transact' &&
+          request.writes.some(({ key }) => MARKER.test(utf8Decode(key)));
+        if (!isTransfer) return await run.call(this, request, options);
+        await pause(this.context.clock, LIMITS.clientTotalMs);
+        throw error;
+      },
+  );
+}
+
 /** The error and the wait are those of real contention. */
-const everyTransferFails = inMethod(
-  Dispatcher.prototype,
-  'run',
-  (run) =>
-    async function (this: Dispatcher, request, options) {
-      const isTransfer =
-        request.kind === 'transact' &&
-        request.writes.length === 3 &&
-        request.writes.some(({ key }) => utf8Decode(key).startsWith('customer'));
-      if (!isTransfer) return await run.call(this, request, options);
-      await pause(this.context.clock, LIMITS.clientTotalMs);
-      throw new KvError('KV_CONTENDED', 'other transactions used the same keys');
-    },
+const everyTransferFails = transfersFailWith(
+  new KvError('KV_CONTENDED', 'other transactions used the same keys'),
 );
+
+/** For seven seconds, no transfer gets the shop's account. Before and after that, all is well. */
+const stall = inMethod(Dispatcher.prototype, 'run', (run) => {
+  const firstMs = new WeakMap<Dispatcher, number>();
+  return async function (this: Dispatcher, request, options) {
+    const { clock } = this.context;
+    const ageMs = clock.monotonicMs() - firstMs.getOrInsert(this, clock.monotonicMs());
+    const paysShop =
+      request.kind === 'transact' && request.writes.some(({ key }) => utf8Decode(key) === SHOP);
+    if (!paysShop || ageMs < 2_000 || ageMs > 9_000) return await run.call(this, request, options);
+    await pause(clock, LIMITS.clientTotalMs);
+    throw new KvError('KV_CONTENDED', 'other transactions used the same keys');
+  };
+});
 
 /** Each audit is consistent, but returns what the client's first one found. */
 const staleAudits = inMethod(KvClient.prototype, 'transaction', (right) => {
   const first = new WeakMap<KvClient, unknown>();
   return async function (this: KvClient, ...call: Parameters<typeof right>) {
     const result = await right.apply(this, call);
-    if (Array.isArray(result) && !first.has(this)) first.set(this, result);
-    return Array.isArray(result) ? first.get(this) : result;
+    const isAudit = result instanceof Reading && result.entries.size > ACCOUNTS.length;
+    return isAudit ? first.getOrInsert(this, result) : result;
   } as typeof right;
 });
 
@@ -92,27 +127,42 @@ const FREEZES = Array.from(
 
 const uncorrected = inMethod(InFlight.prototype, 'correct', () => () => Promise.resolve());
 
-const lateMoment = inMethod(
-  LogReader.prototype,
-  'isLate',
-  (isLate) =>
-    function (this: LogReader, namespace, version) {
-      return isLate.call(this, namespace, { ...version, ms: version.ms - 1_000 });
-    },
-);
+const lateMoment = named(planted, 'late moment');
 
 describe('the bank catches it when', () => {
   it('every transfer fails, in two data centres with ring changes', async () => {
     // This seed has no home, so far-contention may apply.
     const shape = { nodes: 6, dcs: 2, ringChanges: true, clients: 4, minutes: 0.5 };
-    const hunt = { mode: 'bank', plant: everyTransferFails, seeds: [14] } as const;
+    const hunt = { mode: 'bank', plant: everyTransferFails, seeds: [16] } as const;
     const { rules } = await expectCaught({ rule: 'level-unavailable', ...hunt, ...shape });
     expect(rules).toContain('never-succeeds');
   });
 
+  it("one replica's rejection fails a call, which network-fault does not excuse", async () => {
+    const error = new KvError('KV_UNAVAILABLE', 'n1: the simulator rejected this repair request');
+    const hunt = {
+      plant: transfersFailWith(error),
+      rule: 'level-unavailable',
+      seeds: [1],
+    } as const;
+    await expectCaught({ ...hunt, ...CALM, minutes: 0.15 });
+  });
+
+  it('a busy key stalls, which slow-contention does not excuse', async () => {
+    const hunt = { plant: stall, rule: 'level-unavailable', seeds: 6 } as const;
+    const { excused } = await expectCaught({ ...hunt, ...CALM });
+    expect(excused['slow-contention']).toBeGreaterThan(0);
+  });
+
+  it('a busy key stalls before an upgrade is finished, although eight clients are a rush', async () => {
+    const hunt = { plant: stall, rule: 'level-unavailable', seeds: [6] } as const;
+    const { excused } = await expectCaught({ ...hunt, ...CALM, clients: 8 });
+    expect(excused['slow-contention']).toBeGreaterThan(0);
+  });
+
   it('an outage spreads to healthy keys, which lost-decider does not excuse', async () => {
     const run = { ...CALM, minutes: 0.4, ...scripted('nodes 5', 'at 1s crash n1,n2 for 22s') };
-    await expectCaught({ plant: lockingBlindly, rule: 'level-unavailable', seeds: 4, ...run });
+    await expectCaught({ plant: lockingBlindly, rule: 'level-unavailable', seeds: 12, ...run });
   });
 
   it.each([
@@ -128,14 +178,15 @@ describe('the bank catches it when', () => {
     const found = await expectCaught({
       plant: noCancellations,
       rule: 'books-differ',
-      seeds: 5,
+      // With most seeds, the freezes make all nodes shed load, with or without the bug.
+      seeds: [7],
       ...run,
     });
     expect(found.violations[0]?.message).toMatch(/seat.* ended as not_applied, and was applied/);
   });
 
   it('audits are stale', async () => {
-    await expectCaught({ plant: staleAudits, rule: 'books-differ', seeds: 3, ...CALM });
+    await expectCaught({ plant: staleAudits, rule: 'books-differ', seeds: 5, ...CALM });
   });
 
   // Each seed checks one further kind of restore, or none.

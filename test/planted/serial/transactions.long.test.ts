@@ -6,6 +6,7 @@ import { LockTableDraft } from '../../../src/node/serial/transactions/lock-table
 import { Resolver } from '../../../src/node/serial/transactions/resolver.js';
 import { Round } from '../../../src/node/serial/paxos/round.js';
 import { SerialCoordinator } from '../../../src/node/serial/serial-coordinator.js';
+import { SERIAL_LIMITS } from '../../../src/node/serial/serial-limits.js';
 import { StepDraft } from '../../../src/node/serial/transactions/step-draft.js';
 import { TransactionCoordinator } from '../../../src/node/serial/transactions/transaction-coordinator.js';
 import { LogReader } from '../../../src/restore/log-reader.js';
@@ -103,7 +104,8 @@ const lateDuplicate: Story = async () => {
     await stage.scheduler.advance(50);
     await stage.call(Y, { get: 'b' });
     resolve.deliver();
-    await stage.scheduler.advance(50);
+    // Keys that count as busy would be borrowed, and get no intent.
+    await stage.scheduler.advance(2 * SERIAL_LIMITS.uses.periodMs);
   }
   return await stage.verdict();
 };
@@ -121,7 +123,9 @@ const lockExpires: Story = async () => {
 const repeatWithOtherDecider: Story = async () => {
   const stage = await GroupCluster.open();
   await stage.call(X, { id: 'once', ...transfer('a', 'b') });
-  await stage.call(Y, addIf('note', '', 'b'));
+  // Once `b` is busy, it decides the repeat.
+  for (let uses = 0; uses < SERIAL_LIMITS.uses.busy; uses++)
+    await stage.call(Y, addIf('note', '', 'b'));
   await stage.call(Y, { id: 'once', ...transfer('a', 'b') });
   return await stage.verdict();
 };
@@ -158,6 +162,8 @@ const sealedMidway: Story = async () => {
   await stage.scheduler.advance(5);
   stage.hold(X, 'resolve', 'b');
   await stage.call(X, transfer('a', 'b'));
+  // The decider's next write commits the transfer there.
+  await stage.call(Y, { changes: [{ cell: 'a', add: 0 }] });
   const backups = new BackupDir(stage);
   backups.take(undefined, cutMs);
   const restored = Object.entries(await backups.content());
@@ -183,8 +189,11 @@ const blindReaders = inMethod(
   LockTableDraft.prototype,
   'blockerOf',
   (right) =>
-    function (this: LockTableDraft, access) {
-      return right.call(this, { ...access, reads: [] });
+    function (this: LockTableDraft, locks) {
+      return right.call(
+        this,
+        locks.filter(({ mode }) => mode !== 'read'),
+      );
     },
 );
 

@@ -11,7 +11,7 @@ const LEASE_MS = 30_000;
 
 interface Queue {
   readonly kv: KvClient;
-  readonly enqueue: (t: TransactionScope, lane: string, job: string) => Promise<void>;
+  readonly enqueue: (t: TransactionScope, lane: string, job: string) => unknown;
   readonly work: (lane: string, handle: (job: string) => unknown) => Promise<number>;
 }
 
@@ -20,20 +20,24 @@ async function programsOf(count: number) {
   const { code } = defined(blocksOf('docs/coding/queues.md').find((one) => one.language === 'js'));
   const source = defined(/await connect\(.*?\);\n(.*\n}\n)/s.exec(code)?.[1]);
   const make = runInThisContext(
-    `(kv, hostname) => { ${source} return { kv, enqueue, work }; }`,
-  ) as (kv: KvClient, hostname: () => string) => Queue;
+    `(kv, randomUUID) => { ${source} return { kv, enqueue, work }; }`,
+  ) as (kv: KvClient, randomUUID: () => string) => Queue;
   const cluster = await ScanCluster.of(3);
   const { namespace } = await cluster.addNamespace({});
   const programs = Array.from({ length: count }, (_, n) => {
     const endpoints = [clientAddressOf('n1')];
-    return make(cluster.client(`app${n}`, { endpoints, namespace }).client, () => `app${n}`);
+    let leases = 0;
+    return make(
+      cluster.client(`app${n}`, { endpoints, namespace }).client,
+      () => `${n}:${leases++}`,
+    );
   });
   return { cluster, programs };
 }
 
 const add = ({ kv, enqueue }: Queue, lane: string, ...jobs: readonly string[]) =>
-  kv.transaction(async (t) => {
-    for (const job of jobs) await enqueue(t, lane, job);
+  kv.transaction((t) => {
+    for (const job of jobs) enqueue(t, lane, job);
   });
 
 it('consumers handle every job of concurrent producers once, and in order', async () => {
@@ -70,7 +74,7 @@ it('a job that commits after a later one was handled is not missed', async () =>
   const work = () => quick.work('a', (job) => handled.push(job));
   await cluster.run(
     slow.kv.transaction(async (t) => {
-      await slow.enqueue(t, 'a', 'late');
+      slow.enqueue(t, 'a', 'late');
       if (handled.length === 0) await add(quick, 'a', 'early').then(work);
     }),
   );
@@ -97,5 +101,5 @@ it('another consumer takes over after the lease, and the stalled one undoes noth
   await work();
   expect(handled).toEqual(['one', 'two', 'three']);
   const left = await cluster.run(collect(other.kv.scan({ tag: 'a' })));
-  expect(left.map((entry) => entry.text())).toEqual(['3', '3']);
+  expect(left.map((entry) => entry.text())).toEqual([]);
 });

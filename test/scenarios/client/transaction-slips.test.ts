@@ -43,6 +43,8 @@ describe('a forgotten await writes nothing', () => {
   it.each<readonly [string, (t: TransactionScope) => Promise<unknown>]>([
     ['a read', (t) => t.get('credit')],
     ['a read of the client', () => kv.get('credit')],
+    ['a scan', (t) => t.scan({ tag: 'credit' }).count()],
+    ['a scan of the client', () => kv.scan({ tag: 'credit' }).count()],
     ['a read of an own write', (t) => t.get('debit')],
     [
       'a chain of promises',
@@ -121,13 +123,36 @@ it.each<readonly [string, (key: string) => Promise<{ readonly found: boolean } |
   expect(winners.filter(Boolean)).toHaveLength(1);
 });
 
-it('leaves reads of other namespaces and tags out of the commit', async () => {
+it('leaves reads of other namespaces out of the commit', async () => {
   const call = kv.transaction('mine', async (t) => {
-    await Promise.all([kv.get('theirs'), kv.get('{mine}a', LWW)]);
-    await Promise.all([other.put('theirs', '1'), other.put('{mine}a', '1')]);
+    await Promise.all([kv.get('{mine}a', LWW), kv.scan(LWW).count()]);
+    kv.changes(LWW);
+    await other.put('{mine}a', '1');
     t.put('mine', '1');
   });
   expect(await endOf(call)).toBeUndefined();
+});
+
+it("checks the client's read of another tag than the transaction's", async () => {
+  const call = kv.transaction('mine', async (t) => {
+    const { found } = await kv.get('theirs');
+    if (!found) await other.put('theirs', '1');
+    t.put('mine', String(found));
+  });
+  await cluster.run(call);
+  expect(await textsOf('mine')).toEqual(['true']);
+});
+
+it.each<readonly [string, () => unknown]>([
+  ['a scan without a hash tag', () => kv.scan({ prefix: 'user:' }).count()],
+  ['changes()', () => kv.changes()],
+])('refuses a read that the commit cannot check, even if it is caught: %s', async (what, read) => {
+  const call = kv.transaction(async (t) => {
+    t.put('unchecked', '1');
+    await Promise.try(read).catch(ignore);
+  });
+  expect(await endOf(call)).toEqual(slip(what));
+  expect(await textsOf('unchecked')).toEqual([undefined]);
 });
 
 it.for<readonly [string, number | undefined, (t: TransactionScope) => void, number?]>([

@@ -35,6 +35,20 @@ it('a command in lww mode takes any number of keys, and keeps its place in the p
   expect(replies).toEqual(['+OK', ['first', ...rest, 'last', 'first'], 2, 0]);
 });
 
+it('a command or transaction that only reads takes any number of keys', async () => {
+  const keys = [...keysOf('{r}', 10_001), 'other', '{r}0'];
+  const values = ['first', ...keys.slice(1, -2).map(() => null), 'last', 'first'];
+  await client.call('MSET {r}0 first other last');
+  expect(await client.pipeline([['MGET', ...keys], 'GET other', ['EXISTS', ...keys]])).toEqual([
+    values,
+    'last',
+    3,
+  ]);
+  const gets = keys.map((key) => `GET ${key}`);
+  expect(await exec(gets)).toEqual(values);
+  expect(await exec([...gets, 'SET other new'])).toContain('at most 10000 keys');
+});
+
 describe.each([
   ['of any tags', 'large'],
   ['of one tag', '{large}'],

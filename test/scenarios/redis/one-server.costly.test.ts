@@ -94,6 +94,25 @@ describe('commands on any keys', () => {
     expect(reply).toEqual(['new', null, null, null, 'new']);
   });
 
+  it('read such values in an open snapshot if they keep changing', async () => {
+    const stage = new DataStage(cluster);
+    const other = connect('n2');
+    let count = 0;
+    stage.route = async (request, send) => {
+      if (request.kind !== 'snapshot') return await send();
+      if (request.keys.length > 2) return new KvError('KV_VALUE_TOO_LARGE', 'read fewer keys');
+      await other.start(`MSET b1 ${++count} b5 ${count}`);
+      return await send();
+    };
+    const reply = (await stage.connect().call('MGET b1 b2 b3 b4 b5')) as unknown[];
+    expect(reply).toEqual([expect.stringMatching(/^\d+$/), null, null, null, reply[0]]);
+    expect(
+      stage.requests.filter((one) => one.kind !== 'snapshot' || one.turn !== undefined),
+    ).toEqual([]);
+    await cluster.scheduler.advance(100);
+    expect(cluster.at('n1').metrics.value('kv_snapshots_open')).toBe(0);
+  });
+
   it.each(['MULTI', 'pipeline'])(
     'count a time to live from the commit of a slow %s',
     async (how) => {
@@ -214,13 +233,36 @@ describe('beside the increments of another listener', () => {
     expect(stage.metrics.value('kv_redis_batch_conflicts_total')).toBeLessThanOrEqual(2);
   });
 
-  it('a pipeline runs its other keys again only once', async () => {
+  it('a pipeline reads and reserves only the key that it depends on', async () => {
     const stage = new DataStage(cluster);
     stage.route = (request, send) => delay(isWrite(request) ? 15 : 0).then(send);
     const lines = numbered(60, (i) => (i % 20 === 19 ? 'INCR busy' : `SET quiet${i} v`));
     const own = delay(10).then(() => stage.connect().start(...lines));
     await cluster.run(beside(own, connect('n2'), 'INCR busy'));
-    expect(stage.takeKinds().filter((kind) => kind === 'snapshot')).toHaveLength(1);
+    const reads = stage.requests.filter((one) => one.kind === 'snapshot');
+    expect(reads.map(({ keys, turn }) => [keys.length, turn?.reserved])).toEqual([
+      [1, undefined],
+      [1, 1],
+    ]);
+  });
+
+  it('a command whose turn comes too late for a commit fails as not applied', async () => {
+    const stage = new DataStage(cluster);
+    const other = connect('n2');
+    let commits = 0;
+    stage.route = async (request, send) => {
+      if (isWrite(request) && ++commits === 1)
+        await delay(1_000).then(() => other.start('SET late theirs'));
+      else if (isWrite(request)) await delay(300);
+      else if (request.kind === 'snapshot' && request.turn !== undefined) await delay(1_300);
+      return await send();
+    };
+    const first = stage.connect().start('APPEND late a');
+    const second = delay(900).then(() => stage.connect().start('APPEND late b'));
+    expect(await cluster.run(Promise.all([first, second]))).toEqual([
+      [error('ERR KV_CONTENDED not applied')],
+      [7],
+    ]);
   });
 
   it('a batch that then writes nothing gives its turn back', async () => {

@@ -100,3 +100,27 @@ it('a large command ends within the timeout if replicas have only just frozen', 
   await frozen.scheduler.advance(TIMEOUT_MS + 100);
   expect([reader?.replies, writer?.replies]).toEqual([[UNAVAILABLE], [UNAVAILABLE]]);
 });
+
+it.each([0, 300, 600, 900])(
+  'no command fails that arrives after an isolation of its node, which ends %i ms into a second',
+  async (offsetMs) => {
+    const healing = await BootedCluster.of(4, 1, withLittleUpkeep);
+    await addNamespace(healing, { name: 'redis' });
+    const client = new MemoryListener(healing, 'n1').connect();
+    const sendFor = async (prefix: string, ms: number): Promise<number> => {
+      const keys = keysOf(prefix, ms / 100);
+      for (const key of keys) {
+        client.send([`SET ${key} 1`]);
+        await healing.scheduler.advance(100);
+      }
+      return keys.length;
+    };
+    healing.isolate('n1');
+    const during = await sendFor('during', 15_000 + offsetMs);
+    healing.network.healAll();
+    const after = await sendFor('after', 3_000);
+    const replies = await client.take(during + after);
+    expect(replies[0]).toMatch(/^-ERR/);
+    expect(replies.slice(during)).toEqual(Array.from({ length: after }, () => '+OK'));
+  },
+);

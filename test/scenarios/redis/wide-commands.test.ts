@@ -41,14 +41,11 @@ it.each<[string, string[][], unknown]>([
   listener.server.close();
 });
 
-it.each(['EXISTS', 'DEL', 'MGET'])(
-  '%s cannot name even one key over 10,000 times',
-  async (name) => {
-    const stage = new DataStage(cluster);
-    const reply = await stage.connect().call([name, ...Array.from({ length: 10_001 }, () => 'k')]);
-    expect([reply, stage.requests]).toEqual([expect.stringContaining('at most 10000 keys'), []]);
-  },
-);
+it.each(['DEL', 'UNLINK'])('%s cannot name even one key over 10,000 times', async (name) => {
+  const stage = new DataStage(cluster);
+  const reply = await stage.connect().call([name, ...Array.from({ length: 10_001 }, () => 'k')]);
+  expect([reply, stage.requests]).toEqual([expect.stringContaining('at most 10000 keys'), []]);
+});
 
 it('CLIENT LIST takes more ids than a listener has connections', async () => {
   const listener = new MemoryListener(cluster, 'n1');

@@ -17,13 +17,16 @@ async function serve(cluster: ScanCluster, perSecond: number, key?: string): Pro
   await cluster.run(reads);
 }
 
-it('a long stretch of tombstones gives empty pages with a cursor', async () => {
+it('the first pass over a long stretch of tombstones gives empty pages with a cursor', async () => {
   const cluster = await ScanCluster.of(1);
-  await cluster.run(cluster.via('n1').deleteMany(keysOf(IDLE.records + 1, '{q}')));
+  await cluster.run(
+    cluster.via('n1').deleteMany(keysOf(IDLE.records / SCAN_LIMITS.omittedShare + 1, '{q}')),
+  );
   await cluster.fill(['{q}last']);
   const pages = await cluster.pages('n1', { tag: 'q' });
   expect(pages[0]).toMatchObject({ entries: [], cursor: expect.any(String) as string });
   expect(pages.at(-1)?.entries.map((entry) => entry.keyText())).toEqual(['{q}last']);
+  expect(await cluster.pages('n1', { tag: 'q' })).toHaveLength(1);
 });
 
 it('large values come one per page, and stay on the replicas unless they are wanted', async () => {

@@ -181,9 +181,10 @@ it("a tag's scan is one snapshot beyond the size of a page, or says that it is n
     [600, false],
     [500, false],
   ]);
-  expect(await cluster.failure(pagesOf({ pageSize: 600, snapshot: true }))).toMatchObject({
-    code: 'KV_VALUE_TOO_LARGE',
-  });
+  expect(await cluster.run(pagesOf({ pageSize: 600, snapshot: true }))).toEqual([
+    [600, true],
+    [500, true],
+  ]);
 });
 
 it('a transaction that has read many partitions gets more than the default timeout', async () => {
@@ -191,6 +192,8 @@ it('a transaction that has read many partitions gets more than the default timeo
   const keys = Array.from({ length: 300 }, (_, n) => `k${n}`);
   const running = attemptsOf(async (t, attempt) => {
     await Promise.all(keys.map((key) => t.get(key)));
+    // Reads of a single moment would need no second attempt.
+    await t.get('later');
     if (attempt > 1) return;
     await kv.put('k0', 'changed', WHERE);
     await new Promise<void>((done) => void cluster.scheduler.after(LIMITS.clientTotalMs, done));

@@ -115,9 +115,16 @@ describe('a transaction with a range that has no quorum', () => {
 });
 
 describe('after the decider was lost in mid-flight', () => {
-  it('a transaction that only reads keeps no writer waiting', async () => {
-    const { send, call, atDecide, kill, wait, lost, healthy } = await fiveNodes();
-    atDecide(kill);
+  it('an intent with which 0.10.0 has read a key keeps no writer waiting', async () => {
+    const { send, call, hooks, kill, wait, lost, healthy } = await fiveNodes();
+    hooks.intercept = (step, partition) => {
+      // Such an intent names its own partition as its decider.
+      if (step.kind === 'intend') Object.assign(step, { decider: utf8Encode(partition) });
+      if (step.kind !== 'decide') return undefined;
+      hooks.intercept = undefined;
+      kill();
+      return Promise.withResolvers<StepResult>().promise;
+    };
     void send(transact([], [absent(lost), absent(healthy)]));
     await wait(50);
     expect(await call(transact([put(healthy, 'x')]), 'n2')).toMatchObject({ kind: 'written' });
@@ -169,7 +176,7 @@ describe('after the decider was lost in mid-flight', () => {
   });
 });
 
-it('a transaction that only reads starts again if it has lost a lock', async () => {
+it('a transaction that only has conditions starts again if it has lost a lock', async () => {
   const { cluster, hooks, send, call, wait } = await transactionCluster();
   await call(transact([put('a', 'x')]));
   const gate = Promise.withResolvers<undefined>();

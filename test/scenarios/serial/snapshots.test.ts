@@ -211,6 +211,13 @@ it('a snapshot is forwarded to the home data centre', async () => {
   });
 });
 
+it('a snapshot of several partitions is forwarded to the home data centre', async () => {
+  const stage = await SerialCluster.open({ home: 'dc1' });
+  expect(await stage.run(stage.send(X, snapshotRequest(['a', 'b'])))).toMatchObject({
+    coordinator: expect.not.stringMatching(X) as string,
+  });
+});
+
 it('a forwarded read counts only on the node that the client asked', async () => {
   const stage = await SerialCluster.open({ home: 'dc1' });
   await stage.call(X, { changes: [{ cell: 'note', set: 'v' }] });

@@ -3,6 +3,7 @@ import { KvError } from '../../../src/core/errors.js';
 import type { ClientRequest, ClientResult } from '../../../src/core/operations.js';
 import type { Step, StepResult } from '../../../src/core/serial/steps.js';
 import { formatVersion } from '../../../src/core/version/version.js';
+import { Round } from '../../../src/node/serial/paxos/round.js';
 import { RegisterWrite } from '../../../src/node/serial/paxos/register-write.js';
 import { Resolver } from '../../../src/node/serial/transactions/resolver.js';
 import { NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
@@ -202,8 +203,13 @@ describe('after its coordinator has stopped', () => {
     expect(stage.lockTables()).toBe(0);
   });
 
-  it('the owners end it by themselves, even after a restart of all', async () => {
+  it.each([
+    ['open proposals', true],
+    ['heads', false],
+  ])('the owners end it from their %s, even after a restart of all', async (_, staysOpen) => {
     const stage = await transactionCluster();
+    const amends = vi.spyOn(Round.prototype, 'suitsAmendment').mockReturnValue(staysOpen);
+    onTestFinished(() => amends.mockRestore());
     delay(stage, 'resolve');
     await stage.call(transact(TRANSFER));
     await stage.wait(200);
@@ -476,8 +482,10 @@ it('a full lock table keeps further intents waiting, but not plain writes', asyn
   expect(await stage.read('busy', '{t}3')).toEqual(['3', value]);
 });
 
-it('a peer commits an intent and an outcome with their next steps', async () => {
+it('a peer commits an intent and an outcome with their next ballots', async () => {
   const stage = await transactionCluster();
+  const amends = vi.spyOn(Round.prototype, 'suitsAmendment').mockReturnValue(false);
+  onTestFinished(() => amends.mockRestore());
   const commits = vi.spyOn(RegisterWrite.prototype, 'commit');
   onTestFinished(() => commits.mockRestore());
   await stage.call(transact(TRANSFER));
@@ -493,8 +501,8 @@ it('the owners leave a slow transaction alone while it may hold its keys', async
   const version = versionAt(stage);
   await stage.wait(20_000);
   const resume = delay(stage, 'decide');
-  // An old call may hold its keys for as long as one with thousands of partitions.
-  const slow = stage.send(transact(TRANSFER, [], { version }), 'n1', 40_000);
+  // A late retry may hold its keys for as long as a call with thousands of partitions.
+  const slow = stage.send(transact(TRANSFER, [], { version, isRetry: true }), 'n1', 40_000);
   await stage.wait(50);
   const steps: Step['kind'][] = [];
   stage.hooks.intercept = (step) => void steps.push(step.kind);

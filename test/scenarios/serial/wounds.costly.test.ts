@@ -3,7 +3,12 @@ import type { SerialIntent } from '../../../src/sim/serial/check-serial.js';
 import { GroupCluster, X, Y } from '../../support/serial/group-cluster.js';
 
 /** It takes an intent on `a`, and `b` decides. */
-const GUARDED: SerialIntent = { tests: [{ cell: 'a', is: '' }], changes: [{ cell: 'b', add: 1 }] };
+const YOUNGER: SerialIntent = {
+  changes: [
+    { cell: 'b', add: -1 },
+    { cell: 'a', add: 1 },
+  ],
+};
 /** It takes an intent on `note`, and `a` decides. */
 const OLDEST: SerialIntent = {
   tests: [{ cell: 'note', is: '' }],
@@ -20,7 +25,7 @@ it('gives a key to the oldest call that has freed it, and not to an intent that 
   const younger = [];
   for (let i = 0; i < 3; i++) {
     await stage.scheduler.advance(15);
-    younger.push(stage.begin(Y, GUARDED));
+    younger.push(stage.begin(Y, YOUNGER));
   }
   await stage.scheduler.advance(15);
 

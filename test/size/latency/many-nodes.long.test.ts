@@ -45,6 +45,7 @@ it('finds one starved node among 1,200, beside a dead one', async () => {
     },
     peers: { linkTo: (nodeId) => linkTo(nodeId) as PeerLink, nameOf: (nodeId) => nodeId },
     measure: () => measured(0.1),
+    hot: { view: () => Promise.reject(new Error('no namespace is in serial mode')) },
   });
   const ask = (node?: string) => scheduler.settle(latency.view({ node }), 2_500);
 
@@ -56,9 +57,9 @@ it('finds one starved node among 1,200, beside a dead one', async () => {
     node,
     figures: figures && withLists(figures),
   }));
-  expect(LatencyResponse.encode({ ...first, nodes: listed }).finish().length).toBeLessThan(
-    1_000_000,
-  );
+  expect(
+    LatencyResponse.encode({ ...first, nodes: listed, contendedKeys: [] }).finish().length,
+  ).toBeLessThan(1_000_000);
   expect(await ask('n9')).toMatchObject({
     nodes: [{ node: 'n9' }],
     findings: [{ cause: 'outside' }],

@@ -5,7 +5,9 @@ import { fileURLToPath } from 'node:url';
 const root = fileURLToPath(new URL('../../..', import.meta.url));
 const FENCED = /^```(\w*)\n(.*?)^```$/gms;
 
-export const SOURCE_FOLDERS = 'bench bin deploy docs examples proto scripts src test'.split(' ');
+export const SOURCE_FOLDERS = 'bench bin clients deploy docs examples proto scripts src test'.split(
+  ' ',
+);
 
 /** The files and folders of the project, relative to its root. */
 export const PATHS: readonly string[] = [

@@ -77,6 +77,7 @@ export class DataStage {
         guess: async (namespace, key) => await real.guess?.(namespace, key),
       }),
       scan: (request, remainingMs) => real.scan(request, remainingMs),
+      lease: (request, remainingMs) => real.lease(request, remainingMs),
       refusal: (action) =>
         this.isReader && action === 'write'
           ? new KvError('KV_FORBIDDEN', 'missing role: writer')

@@ -175,6 +175,7 @@ export async function openClientPort(options: ClientPortOptions = {}): Promise<C
       scan:
         options.scan ??
         (() => Promise.reject(new KvError('KV_NOT_READY', 'this server has no store'))),
+      lease: () => Promise.reject(new KvError('KV_NOT_READY', 'this server has no store')),
       changes:
         options.changes ??
         (() => Promise.reject(new KvError('KV_NOT_READY', 'this server has no store'))),

@@ -1,3 +1,4 @@
+import type { DataRequest } from '../../../src/core/messages.js';
 import type { ClientRequest } from '../../../src/core/operations.js';
 import type { Step } from '../../../src/core/serial/steps.js';
 import { firstKeyOf } from '../../../src/core/transaction.js';
@@ -30,6 +31,15 @@ const CALL_MS = 20_000;
 
 type Intent = SerialIntent & { readonly id?: string };
 
+/** A request between two nodes. Its kind is that of a step if it asks an owner to run one. */
+export interface Message {
+  readonly from: string;
+  readonly to: string;
+  readonly kind: string;
+}
+
+const CUT_OFF = { kind: 'failed', code: 'KV_UNREACHABLE', message: 'cut off' } as const;
+
 /** Steps that a node has sent, and that the network has not delivered yet. */
 interface Held {
   /** Delivers them, and holds no more. A second call delivers duplicates. */
@@ -41,9 +51,15 @@ export class GroupCluster extends BootedCluster {
   readonly #keys = new Map<Cell, string>();
   readonly #history: (SerialCall & Intent)[] = [];
   readonly #holds = new Map<string, (() => void)[]>();
+  readonly #links = new Map<string, PeerLink>();
+  /** Selects the requests that fail at once. */
+  loses: (message: Message) => boolean = () => false;
 
-  /** With one replica, each key has another owner: `note` has n1, `a` has n2 and `b` has n3. */
-  static async open({ replicas = 3, graceMs = 3_600_000 } = {}): Promise<GroupCluster> {
+  /**
+   * With one replica, each key has another owner: `note` has n1, `a` has n2 and `b` has n3.
+   * With `sharesTag`, `note` is in the partition of `b`.
+   */
+  static async open({ replicas = 3, graceMs = 3_600_000, sharesTag = false } = {}) {
     const stage = new GroupCluster(new Scheduler(eachTurn), 1);
     stage.startOptions = { vnodes: 4, repairCycleMs: graceMs };
     stage.settings = { ...stage.settings, graceMs, hintWindowMs: graceMs };
@@ -66,11 +82,12 @@ export class GroupCluster extends BootedCluster {
         cell,
         stage.keyWhere('n1', (all) => all.find((name) => name < X) === OWNERS[at]),
       );
+    if (sharesTag) stage.#keys.set('note', `{${stage.#keyOf('b')}}note`);
     return stage;
   }
 
-  /** Holds back the steps of one kind that a node sends to the partition of a cell. */
-  hold(from: string, kind: Step['kind'], cell: Cell): Held {
+  /** Holds back the steps or accepts that a node sends to the partition of a cell. */
+  hold(from: string, kind: Step['kind'] | 'accept', cell: Cell): Held {
     const name = `${from} ${kind} ${this.#keyOf(cell)}`;
     const sends: (() => void)[] = [];
     this.#holds.set(name, sends);
@@ -135,14 +152,23 @@ export class GroupCluster extends BootedCluster {
 
   #steered(from: string, link: PeerLink): PeerLink {
     const data = link.data.bind(link);
+    const forward = link.forward.bind(link);
+    this.#links.set(`${from} ${link.address.nodeId}`, link);
+    // A test chooses the replicas that each message reaches, so none goes through a forwarder.
+    link.forward = ({ request, remainingMs, targets }, done) => {
+      if (targets.length === 0) forward({ request, remainingMs, targets }, done);
+      else link.data(request, remainingMs, done);
+      for (const target of targets)
+        this.#links.get(`${from} ${target.nodeId}`)?.data(request, remainingMs, target.done);
+    };
     link.data = (request, remainingMs, done) => {
-      const isStep = request.kind === 'serial' && request.body.kind === 'step';
-      const held = isStep
-        ? this.#holds.get(`${from} ${request.body.step.kind} ${utf8Decode(request.key)}`)
-        : undefined;
+      const body = request.kind === 'serial' ? request.body : undefined;
+      const kind = body?.kind === 'amend' ? body.step.kind : kindOf(request);
+      const held = this.#holds.get(`${from} ${kind} ${utf8Decode(request.key)}`);
       let answer = done;
       const send = (): void => {
-        data(request, remainingMs, answer);
+        if (this.loses({ from, to: link.address.host, kind: kindOf(request) })) answer(CUT_OFF);
+        else data(request, remainingMs, answer);
         answer = () => undefined;
       };
       if (held === undefined) send();
@@ -150,4 +176,9 @@ export class GroupCluster extends BootedCluster {
     };
     return link;
   }
+}
+
+function kindOf(request: DataRequest): string {
+  if (request.kind !== 'serial') return request.kind;
+  return request.body.kind === 'step' ? request.body.step.kind : request.body.kind;
 }

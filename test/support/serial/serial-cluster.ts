@@ -3,6 +3,7 @@ import type { DataReply, DataRequest } from '../../../src/core/messages.js';
 import type { MetadataChange, NamespaceSpec } from '../../../src/core/metadata/cluster-metadata.js';
 import { namespaceNamed } from '../../../src/core/metadata/namespaces.js';
 import type { ClientRequest, ClientResult } from '../../../src/core/operations.js';
+import type { PageRequestBody } from '../../../src/core/scan/scan-messages.js';
 import type { KeyValue } from '../../../src/core/serial/serial-messages.js';
 import { STATE_KEYS, STATE_KIND } from '../../../src/core/serial/state-format.js';
 import type { Version } from '../../../src/core/version/version.js';
@@ -59,6 +60,8 @@ export class SerialCluster extends BootedCluster {
   absent: string | undefined;
   /** Keeps a move from finishing, after it has dealt with the open proposals. */
   stallsMoves = false;
+  /** Runs before a request for a page leaves for a peer. */
+  beforePage: ((body: PageRequestBody) => Promise<void>) | undefined;
   readonly #history: SerialCall[] = [];
   readonly #versions = new Map<string, Version>();
   /** The partitions that hold the claims of ids. Their messages are not steered. */
@@ -236,10 +239,12 @@ export class SerialCluster extends BootedCluster {
   #steered(from: string, link: PeerLink): PeerLink {
     if (from === D) this.#links.set(link.address.host, link);
     const repair = link.repair.bind(link);
-    link.repair = (request, remainingMs) =>
-      from === D && link.address.host === this.absent
-        ? Promise.reject(new KvError('KV_NOT_READY', 'absent'))
-        : repair(request, remainingMs);
+    link.repair = async (request, remainingMs) => {
+      if (from === D && link.address.host === this.absent)
+        throw new KvError('KV_NOT_READY', 'absent');
+      if (this.beforePage && request.body.kind === 'page') await this.beforePage(request.body);
+      return await repair(request, remainingMs);
+    };
     // A scenario chooses the replicas that each message reaches, so none goes through a forwarder.
     this.#steeredLinks.set(`${from} ${link.address.nodeId}`, link);
     const forward = link.forward.bind(link);

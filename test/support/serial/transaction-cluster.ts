@@ -16,6 +16,8 @@ import { SHARD_FOLDER } from '../../../src/store/format.js';
 import { onTestFinished, vi } from 'vitest';
 import { BootedCluster, withLittleUpkeep } from '../cluster/booted-cluster.js';
 
+/** Read before any spy replaces it, because a test may build several clusters. */
+const right = Reflect.get(StepRouter.prototype, 'run');
 const COMMON = { namespace: NAMESPACE, level: '', trace: false };
 
 export const add = (key: string, amount: number): TransactionWrite => ({
@@ -79,7 +81,6 @@ export async function transactionCluster(
   await cluster.run(cluster.at('n1').node.metadata.open(5_000));
   await cluster.scheduler.advance(100);
   const hooks: { intercept?: Interceptor | undefined } = {};
-  const right = Reflect.get(StepRouter.prototype, 'run');
   const spy = vi.spyOn(StepRouter.prototype, 'run');
   spy.mockImplementation(function (this: StepRouter, task: StepTask, step: Step) {
     const run = (): Promise<StepResult> => right.call(this, task, step);
@@ -112,10 +113,10 @@ export async function transactionCluster(
     call: (...given: Parameters<typeof send>) => cluster.run(send(...given)),
     read: async (...keys: string[]) => valuesIn(await cluster.run(send(snapshot(keys), 'n3'))),
     wait: (ms: number) => cluster.scheduler.advance(ms),
-    /** Counts the heads with a lock table on these nodes. */
+    /** Counts the heads with a lock table, and the open proposals, on these nodes. */
     lockTables: (nodes: readonly string[] = ['n1', 'n2', 'n3']): number =>
       nodes
         .flatMap((name) => cluster.machine(name).disk.keys(SHARD_FOLDER, STATE_KEYS))
-        .filter((key) => key[1] === STATE_KIND.pending).length,
+        .filter((key) => key[1] === STATE_KIND.pending || key[1] === STATE_KIND.open).length,
   };
 }

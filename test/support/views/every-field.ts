@@ -81,6 +81,12 @@ const report: NodeReport = {
   diskReserveBytes: 512,
   pinned: [{ kind: 'backup', path: '/b', bytes: 3, sharedBytes: 4 }],
   lockedKeys: 3,
+  partialCopies: { rows: [{ namespace: 'bank', markedAtMs: 1_000 }] },
+  snapshots: {
+    rows: [
+      { id: 'snapshot-0a1b2c3d4e5f', namespace: 'bank', timeMs: 1_000, ageMs: 20, keptBytes: 300 },
+    ],
+  },
   historyGap: { fromMs: 1_000, toMs: 2_000 },
   repairOldestAgeMs: 12.5,
   repairCycleMs: 86_400_000,

@@ -12,6 +12,7 @@ const HOT_KEY: HotKeyView = {
   writesPerSecond: 12,
   limitedPerSecond: 0,
   loadPerSecond: 49_812,
+  waiters: 0,
   share: 0.083,
   replicas: ['n4', 'n1', 'n2'],
 };

@@ -1,5 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { parseTransaction } from '../../../src/cli/keys/mode-flags.js';
+import {
+  transactionOf,
+  type RangeConditionInput,
+} from '../../../src/client/input/transaction-input.js';
+import { appendedKey, appendedKeys, APPEND_SUFFIX_BYTES } from '../../../src/core/append.js';
 import { decodeEntry, encodeEntry } from '../../../src/core/metadata/metadata-codec.js';
 import { DEFAULT_NAMESPACE } from '../../../src/core/metadata/namespaces.js';
 import { levelRefusal } from '../../../src/core/mode-rules.js';
@@ -45,6 +50,67 @@ describe('conditions', () => {
   });
 });
 
+describe('ranges', () => {
+  const range = (fields: Partial<RangeConditionInput>, ...keys: string[]): RangeConditionInput => ({
+    kind: 'range',
+    tag: 'a',
+    entries: keys.map((one) => ({ key: one, version })),
+    ...fields,
+  });
+  const refusalOf = (...conditions: RangeConditionInput[]) =>
+    transactionRefusal({ id: undefined, ...transactionOf({ conditions }) })?.message;
+  const many = <T>(length: number, make: (n: number) => T) =>
+    Array.from({ length }, (_, n) => make(n));
+
+  it.each<[string[], string | undefined]>([
+    [['{a}1', '{a}3'], undefined],
+    [['{a}3'], '"{a}1" is gone'],
+    [['{a}1'], '"{a}3" is gone'],
+    [['{a}1', '{a}2', '{a}3'], '"{a}2" is new'],
+    [['{a}1', '{a}3', '{a}4'], '"{a}4" is new'],
+  ])('name the first key by which %j differs', (keys, words) => {
+    const { conditions } = transactionOf({ conditions: [range({}, '{a}3', '{a}1')] });
+    const liveIn = () => keys.map((one) => ({ key: utf8Encode(one), version }));
+    const error = conditionsRefusal(conditions, () => undefined, { liveIn });
+    expect(error?.message).toBe(words && `the range has changed: ${words}`);
+  });
+
+  it.each<[string, RangeConditionInput[]]>([
+    ['outside its range', [range({}, '{b}1')]],
+    ['outside its range', [range({ prefix: '{a}1' }, '{a}2')]],
+    ['outside its range', [range({ to: '{a}1' }, '{a}1')]],
+    ['twice', [range({}, '{a}1', '{a}1')]],
+    ['at most 64 ranges', many(65, () => range({}))],
+    ['each key of a range', [range({}, ...many(10_001, (n) => `{a}${n}`))]],
+    ['of keys and values', [range({}, ...many(3_000, (n) => `{a}${n}`.padEnd(2_000)))]],
+  ])('are refused: %s (%#)', (words, conditions) => {
+    expect(refusalOf(...conditions)).toContain(words);
+  });
+
+  it('may be many in different hash tags', () => {
+    expect(refusalOf(...many(500, (n) => range({ tag: String(n) })))).toBeUndefined();
+  });
+});
+
+describe('appends', () => {
+  it('get keys that sort by version, and then by position', () => {
+    const versions = [version, { ...version, writerLo: 16 }, { ...version, ms: 2 ** 47 }];
+    const keys = versions.flatMap((one) => [9, 16, 9_999].map((n) => appendedKey(key, one, n)));
+    expect(keys.map((one) => utf8Decode(one)).sort()).toEqual(keys.map((one) => utf8Decode(one)));
+    expect(new Set(keys.map(({ length }) => length))).toEqual(new Set([1 + APPEND_SUFFIX_BYTES]));
+  });
+
+  it('are counted for each prefix, and are no duplicates', () => {
+    const transaction = parse({ put: ['{a}=0'], append: ['{a}=1', '{b}=2', '{a}=3'] });
+    expect(transactionRefusal(transaction)).toBeUndefined();
+    expect(appendedKeys(transaction.writes, version).map((one) => utf8Decode(one))).toEqual([
+      '{a}~0000000000050001-0000000200000003-0000',
+      '{b}~0000000000050001-0000000200000003-0000',
+      '{a}~0000000000050001-0000000200000003-0001',
+    ]);
+  });
+});
+
 describe('additions', () => {
   it.each([
     ['9223372036854775807', 1n, 'KV_COUNTER_OVERFLOW'],
@@ -61,6 +127,8 @@ describe('additions', () => {
 describe('transactions', () => {
   it.each<[Flags, string]>([
     [{}, 'is empty'],
+    [{ append: ['{jobs=1'] }, 'no hash tag'],
+    [{ append: [`${'{a}'.padEnd(2_010)}=1`] }, 'at most 2009 bytes'],
     [{ put: ['k=1'], delete: ['k'] }, 'twice'],
     [{ delete: Array.from({ length: 10_001 }, (_, i) => `{a}${i}`) }, 'at most 10000'],
     [{ put: [`k=${'x'.repeat(4 << 20)}`] }, 'of keys and values'],
@@ -95,9 +163,16 @@ describe('transactions', () => {
       put: ['e=1'],
       add: ['f=9223372036854775807'],
       delete: ['g'],
+      append: ['{h}=1'],
+    });
+    const entries = Array.from({ length: 50 }, (_, n) => ({ key: `{i}${n}`, version }));
+    const { conditions } = transactionOf({
+      conditions: [{ kind: 'range', prefix: '{i}', entries }],
     });
     const request = {
-      ...parts,
+      writes: parts.writes,
+      conditions: [...parts.conditions, ...conditions],
+      isOptimistic: true,
       kind: 'transact',
       id: 'é',
       key,

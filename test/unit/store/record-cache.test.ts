@@ -1,8 +1,12 @@
 import { describe, expect, it } from 'vitest';
+import { ballotAt } from '../../../src/core/serial/paxos-rules.js';
+import { makeRecord } from '../../../src/core/version/record-codec.js';
 import { MetricsRecorder } from '../../../src/sim/recorders.js';
 import { cacheHash } from '../../../src/stdx/byte-cache.js';
 import { PlaceCache } from '../../../src/store/log/place-cache.js';
+import { decodeHead } from '../../../src/store/read-many.js';
 import { RecordCache } from '../../../src/store/record-cache.js';
+import { defined } from '../../support/defined.js';
 import {
   coordinates,
   copyOf,
@@ -22,6 +26,18 @@ async function withHotKey(): Promise<StoreUnderTest> {
   under.gate.steps.length = 0;
   return under;
 }
+
+it('a cached head that is sent to a peer never passes for a whole record', () => {
+  const cache = new RecordCache(1024 * 1024, new MetricsRecorder());
+  const dataKey = dataKeyOf('k');
+  const content = { version: ballotAt(1), tombstone: false, expiresAtMs: undefined };
+  for (let length = 0; length < 20; length++) {
+    const record = makeRecord(dataKey, { value: new Uint8Array(length), ...content });
+    cache.offerHead(dataKey, record, cache.batches);
+    const sent = { bytes: defined(cache.head(dataKey)).header, length: record.encodedBytes };
+    expect(decodeHead(dataKey, sent)).toMatchObject({ checksum: record.checksum });
+  }
+});
 
 describe('a store with a record cache', () => {
   it('reads and overwrites a hot key without reading the disk', async () => {

@@ -131,6 +131,36 @@ describe('a plan action', () => {
   });
 });
 
+describe('a snapshot', () => {
+  it('is shown with its age and its space on all nodes, and can be ended', async () => {
+    const row = {
+      id: 'snapshot-0a1b',
+      namespace: 'bank',
+      timeMs: 0,
+      ageMs: 12_000,
+      keptBytes: 1024,
+    };
+    const source = new ScriptedSource((viewedFrom) => {
+      const tick = fakeTick({ ...SIX_NODES, viewedFrom });
+      const nodes = tick.status.nodes.map((one, at) =>
+        at < 2 && one.report
+          ? { ...one, report: { ...one.report, snapshots: { rows: [row] } } }
+          : one,
+      );
+      return { ...tick, status: { ...tick.status, nodes } };
+    });
+    const { tty, see, confirm } = open({ initialView: 'jobs' }, [120, 40], source);
+    await see('1 snapshot open');
+    await see('12s old, keeps 2.0 KiB');
+    tty.type('/snapshot\r');
+    tty.type('C');
+    await see('its readers fail');
+    confirm('y');
+    await see('snapshot-0a1b ended');
+    expect(source.jobRequests).toContain('n1 cancel snapshot-0a1b');
+  });
+});
+
 describe('a repair action', () => {
   it('goes to the driving node and reports the outcome', async () => {
     const { tty, source, see, confirm } = open({ initialView: 'jobs' }, [80, 24], changing());

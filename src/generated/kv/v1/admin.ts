@@ -715,7 +715,41 @@ export interface NodeReport {
     | HistoryGap
     | undefined;
   /** The keys that stay locked because another range has no quorum. Absent if there are none. */
-  readonly lockedKeys?: number | undefined;
+  readonly lockedKeys?:
+    | number
+    | undefined;
+  /** Present while this node owns the marks of a mirror's partial copy. */
+  readonly partialCopies?:
+    | PartialCopies
+    | undefined;
+  /** Present while a snapshot is open on this node. */
+  readonly snapshots?: OpenSnapshots | undefined;
+}
+
+/** The namespaces that a mirror has left between two moments of their source. */
+export interface PartialCopies {
+  readonly rows: readonly PartialCopies_Row[];
+}
+
+export interface PartialCopies_Row {
+  readonly namespace: string;
+  /** When a mirror last renewed its mark. */
+  readonly markedAtMs: number;
+}
+
+export interface OpenSnapshots {
+  readonly rows: readonly OpenSnapshots_Row[];
+}
+
+export interface OpenSnapshots_Row {
+  /** The id that `kv job` takes. */
+  readonly id: string;
+  readonly namespace: string;
+  /** The moment that it shows. */
+  readonly timeMs: number;
+  readonly ageMs: number;
+  /** The replaced records that this node keeps for it. */
+  readonly keptBytes: number;
 }
 
 /** The hints that a brief report does not list. */
@@ -1914,6 +1948,15 @@ export interface PlanCheck {
     | undefined;
   /** Set if a command repeats the message as a warning with this code. */
   readonly code?: string | undefined;
+}
+
+export interface EndSnapshotRequest {
+  /** As in `kv job list`. */
+  readonly id: string;
+}
+
+export interface EndSnapshotResponse {
+  readonly isFound: boolean;
 }
 
 export interface DrainRequest {
@@ -6016,6 +6059,8 @@ function createBaseNodeReport(): NodeReport {
     cleanups: undefined,
     historyGap: undefined,
     lockedKeys: undefined,
+    partialCopies: undefined,
+    snapshots: undefined,
   };
 }
 
@@ -6215,6 +6260,12 @@ export const NodeReport: MessageFns<NodeReport> = {
     }
     if (message.lockedKeys !== undefined) {
       writer.uint32(1600).uint32(message.lockedKeys);
+    }
+    if (message.partialCopies !== undefined) {
+      PartialCopies.encode(message.partialCopies, writer.uint32(1682).fork()).join();
+    }
+    if (message.snapshots !== undefined) {
+      OpenSnapshots.encode(message.snapshots, writer.uint32(1690).fork()).join();
     }
     return writer;
   },
@@ -6750,6 +6801,261 @@ export const NodeReport: MessageFns<NodeReport> = {
             }
 
             message.lockedKeys = reader.uint32();
+            continue;
+          }
+          case 210: {
+            if (tag !== 1682) {
+              break;
+            }
+
+            message.partialCopies = PartialCopies.decode(reader, reader.uint32());
+            continue;
+          }
+          case 211: {
+            if (tag !== 1690) {
+              break;
+            }
+
+            message.snapshots = OpenSnapshots.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBasePartialCopies(): PartialCopies {
+  return { rows: [] };
+}
+
+export const PartialCopies: MessageFns<PartialCopies> = {
+  encode(message: PartialCopies, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.rows) {
+      PartialCopies_Row.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PartialCopies {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePartialCopies() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.rows.push(PartialCopies_Row.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBasePartialCopies_Row(): PartialCopies_Row {
+  return { namespace: "", markedAtMs: 0 };
+}
+
+export const PartialCopies_Row: MessageFns<PartialCopies_Row> = {
+  encode(message: PartialCopies_Row, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.namespace !== "") {
+      writer.uint32(10).string(message.namespace);
+    }
+    if (message.markedAtMs !== 0) {
+      writer.uint32(17).double(message.markedAtMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PartialCopies_Row {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePartialCopies_Row() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespace = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 17) {
+              break;
+            }
+
+            message.markedAtMs = reader.double();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseOpenSnapshots(): OpenSnapshots {
+  return { rows: [] };
+}
+
+export const OpenSnapshots: MessageFns<OpenSnapshots> = {
+  encode(message: OpenSnapshots, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.rows) {
+      OpenSnapshots_Row.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): OpenSnapshots {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseOpenSnapshots() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.rows.push(OpenSnapshots_Row.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseOpenSnapshots_Row(): OpenSnapshots_Row {
+  return { id: "", namespace: "", timeMs: 0, ageMs: 0, keptBytes: 0 };
+}
+
+export const OpenSnapshots_Row: MessageFns<OpenSnapshots_Row> = {
+  encode(message: OpenSnapshots_Row, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.id !== "") {
+      writer.uint32(10).string(message.id);
+    }
+    if (message.namespace !== "") {
+      writer.uint32(18).string(message.namespace);
+    }
+    if (message.timeMs !== 0) {
+      writer.uint32(25).double(message.timeMs);
+    }
+    if (message.ageMs !== 0) {
+      writer.uint32(33).double(message.ageMs);
+    }
+    if (message.keptBytes !== 0) {
+      writer.uint32(41).double(message.keptBytes);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): OpenSnapshots_Row {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseOpenSnapshots_Row() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.id = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.namespace = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 25) {
+              break;
+            }
+
+            message.timeMs = reader.double();
+            continue;
+          }
+          case 4: {
+            if (tag !== 33) {
+              break;
+            }
+
+            message.ageMs = reader.double();
+            continue;
+          }
+          case 5: {
+            if (tag !== 41) {
+              break;
+            }
+
+            message.keptBytes = reader.double();
             continue;
           }
         }
@@ -16404,6 +16710,98 @@ export const PlanCheck: MessageFns<PlanCheck> = {
   },
 };
 
+function createBaseEndSnapshotRequest(): EndSnapshotRequest {
+  return { id: "" };
+}
+
+export const EndSnapshotRequest: MessageFns<EndSnapshotRequest> = {
+  encode(message: EndSnapshotRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.id !== "") {
+      writer.uint32(10).string(message.id);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): EndSnapshotRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseEndSnapshotRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.id = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseEndSnapshotResponse(): EndSnapshotResponse {
+  return { isFound: false };
+}
+
+export const EndSnapshotResponse: MessageFns<EndSnapshotResponse> = {
+  encode(message: EndSnapshotResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.isFound !== false) {
+      writer.uint32(8).bool(message.isFound);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): EndSnapshotResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseEndSnapshotResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.isFound = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 function createBaseDrainRequest(): DrainRequest {
   return { drained: false };
 }
@@ -17906,6 +18304,16 @@ export const AdminService = {
     responseSerialize: (value: DrainResponse): Buffer => Buffer.from(DrainResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): DrainResponse => DrainResponse.decode(value),
   },
+  /** Ends an open snapshot on all nodes. Its readers get KV_SNAPSHOT_ENDED. */
+  endSnapshot: {
+    path: "/kv.v1.Admin/EndSnapshot" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: EndSnapshotRequest): Buffer => Buffer.from(EndSnapshotRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): EndSnapshotRequest => EndSnapshotRequest.decode(value),
+    responseSerialize: (value: EndSnapshotResponse): Buffer => Buffer.from(EndSnapshotResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): EndSnapshotResponse => EndSnapshotResponse.decode(value),
+  },
   /** Starts, shows or cancels a backup that the receiving node drives, or sets the schedule. */
   backup: {
     path: "/kv.v1.Admin/Backup" as const,
@@ -18045,6 +18453,8 @@ export interface AdminServer extends UntypedServiceImplementation {
   changeTopology: handleUnaryCall<ChangeTopologyRequest, TopologyResponse>;
   /** Redirects this node's clients to other nodes, or accepts clients again. */
   drain: handleUnaryCall<DrainRequest, DrainResponse>;
+  /** Ends an open snapshot on all nodes. Its readers get KV_SNAPSHOT_ENDED. */
+  endSnapshot: handleUnaryCall<EndSnapshotRequest, EndSnapshotResponse>;
   /** Starts, shows or cancels a backup that the receiving node drives, or sets the schedule. */
   backup: handleUnaryCall<BackupRequest, BackupResponse>;
   /** Returns one page of this node's audit log. */
@@ -18395,6 +18805,22 @@ export interface AdminClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: DrainResponse) => void,
+  ): ClientUnaryCall;
+  /** Ends an open snapshot on all nodes. Its readers get KV_SNAPSHOT_ENDED. */
+  endSnapshot(
+    request: EndSnapshotRequest,
+    callback: (error: ServiceError | null, response: EndSnapshotResponse) => void,
+  ): ClientUnaryCall;
+  endSnapshot(
+    request: EndSnapshotRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: EndSnapshotResponse) => void,
+  ): ClientUnaryCall;
+  endSnapshot(
+    request: EndSnapshotRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: EndSnapshotResponse) => void,
   ): ClientUnaryCall;
   /** Starts, shows or cancels a backup that the receiving node drives, or sets the schedule. */
   backup(

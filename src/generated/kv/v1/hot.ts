@@ -49,14 +49,18 @@ export interface HotKey {
   readonly writesPerSecond: number;
   /** How many of these a limit refused. */
   readonly limitedPerSecond: number;
-  /** Operations, each counted once more for each 16 KiB. Rows are ordered by this. */
+  /** Operations, each counted once more for each 16 KiB. Rows are ordered by this and by `waiters`. */
   readonly loadPerSecond: number;
   /** The key's fraction of all operations. */
   readonly share: number;
   /** Names of the nodes that store the key now. */
   readonly replicas: readonly string[];
   /** With `since_ms`: when the 10 seconds began. */
-  readonly peakAtMs?: number | undefined;
+  readonly peakAtMs?:
+    | number
+    | undefined;
+  /** The calls that waited for the key's locks, on average. */
+  readonly waiters: number;
 }
 
 /** A node whose operations are not included. */
@@ -245,6 +249,7 @@ function createBaseHotKey(): HotKey {
     share: 0,
     replicas: [],
     peakAtMs: undefined,
+    waiters: 0,
   };
 }
 
@@ -279,6 +284,9 @@ export const HotKey: MessageFns<HotKey> = {
     }
     if (message.peakAtMs !== undefined) {
       writer.uint32(81).double(message.peakAtMs);
+    }
+    if (message.waiters !== 0) {
+      writer.uint32(89).double(message.waiters);
     }
     return writer;
   },
@@ -374,6 +382,14 @@ export const HotKey: MessageFns<HotKey> = {
             }
 
             message.peakAtMs = reader.double();
+            continue;
+          }
+          case 11: {
+            if (tag !== 89) {
+              break;
+            }
+
+            message.waiters = reader.double();
             continue;
           }
         }

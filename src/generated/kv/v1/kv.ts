@@ -172,7 +172,14 @@ export interface Transaction {
     | Uint8Array
     | undefined;
   /** Ends the turn that a snapshot took with the same 16 bytes. */
-  readonly turn?: Uint8Array | undefined;
+  readonly turn?:
+    | Uint8Array
+    | undefined;
+  /**
+   * The caller reads again and retries whichever condition fails. The error may then name any failed
+   * condition, and not only the first.
+   */
+  readonly optimistic?: boolean | undefined;
 }
 
 /** If the key has no value, only `absent` and `still-absent` can hold. */
@@ -181,6 +188,7 @@ export interface Condition {
   /**
    * One of: absent, present, version, value; or, to compare with `operand`: ==, !=, <, <=, >, >=.
    * still-absent: absent, and not written since a snapshot reported `version`, which may be empty.
+   * range: see `KeyRange`.
    */
   readonly kind: string;
   readonly version: Uint8Array;
@@ -189,11 +197,33 @@ export interface Condition {
   readonly operand: string;
   /** For version, from Redis listeners: it also holds for any value whose origin is not after this time. */
   readonly originUntilMs?: number | undefined;
+  readonly range?: KeyRange | undefined;
+}
+
+/**
+ * Holds if a scan of one hash tag would return exactly `keys`, with these versions. The condition's
+ * `key` is any key with that tag, such as {tag}. Each listed key counts as a condition.
+ */
+export interface KeyRange {
+  /** The first key of the range. */
+  readonly from: Uint8Array;
+  /** The range ends before this key. Empty: it has no end. */
+  readonly to: Uint8Array;
+  /** In any order. */
+  readonly keys: readonly ListedKey[];
+  /** Only keys that start with these bytes. */
+  readonly prefix: Uint8Array;
+}
+
+export interface ListedKey {
+  readonly key: Uint8Array;
+  readonly version: Uint8Array;
 }
 
 export interface Write {
+  /** For append: a prefix with a hash tag. The commit adds a suffix, which sorts in the order of commits. */
   readonly key: Uint8Array;
-  /** One of: put, delete, add. */
+  /** One of: put, delete, add, append. */
   readonly kind: string;
   readonly value: Uint8Array;
   /** For add: a signed 64-bit integer in decimal. A missing key counts as 0. */
@@ -202,11 +232,11 @@ export interface Write {
   readonly ttlMs?:
     | number
     | undefined;
-  /** For put, instead of `ttl_ms`: Unix time in milliseconds. A time that has passed deletes the key. */
+  /** For put and append, instead of `ttl_ms`: Unix time in milliseconds. A time that has passed deletes the key. */
   readonly expiresAtMs?:
     | number
     | undefined;
-  /** For put, instead of `ttl_ms`: the value never expires, whatever the namespace's setting. */
+  /** For put and append, instead of `ttl_ms`: the value never expires, whatever the namespace's setting. */
   readonly neverExpires?:
     | boolean
     | undefined;
@@ -222,17 +252,134 @@ export interface Write {
   readonly originMs?: number | undefined;
 }
 
+export interface ReadKeysRequest {
+  readonly namespace: string;
+  /** Empty in the first call of a transaction. */
+  readonly token: Uint8Array;
+  /** Up to 4,000, which are read at one moment. Without keys, the call only returns a token. */
+  readonly keys: readonly Uint8Array[];
+}
+
+export interface ReadKeysResponse {
+  readonly token: Uint8Array;
+  /**
+   * Each requested key once, in any order. After a conflict, also the keys of the earlier runs.
+   * Keep them all until the commit, and do not request them again.
+   */
+  readonly entries: readonly ReadKey[];
+}
+
+export interface ReadKey {
+  readonly key: Uint8Array;
+  readonly state: KeyState | undefined;
+}
+
+/** Reads one page of the keys of one hash tag, in key order. */
+export interface ReadRangeRequest {
+  readonly namespace: string;
+  /** Empty in the first call of a transaction. */
+  readonly token: Uint8Array;
+  /** These are as in ScanRequest. One of the first three must have the hash tag. */
+  readonly prefix: Uint8Array;
+  readonly from: Uint8Array;
+  readonly to: Uint8Array;
+  readonly reverse: boolean;
+  readonly cursor: string;
+  /** The most entries in this page. Keys beyond the page may change before the commit. Default: 10,000. */
+  readonly limit: number;
+}
+
+export interface ReadRangeResponse {
+  readonly token: Uint8Array;
+  /** May be empty even though more pages follow. */
+  readonly entries: readonly ScanEntry[];
+  /** Continues after this page. Empty when the range is complete. */
+  readonly cursor: string;
+}
+
+/**
+ * Applies the writes if all that the run has read is unchanged. Send it also if the function has
+ * written nothing, or has failed: only the commit shows that its reads were from one moment.
+ * For 10 minutes, a repeat of the same request applies at most once.
+ */
+export interface CommitRequest {
+  readonly namespace: string;
+  /** Required. A function that has read nothing gets one from ReadKeys. */
+  readonly token: Uint8Array;
+  readonly writes: readonly Write[];
+  /**
+   * 1 to 128 bytes. For 24 hours, only one transaction with this id applies its writes. The others
+   * get `result.serial.repeated`.
+   */
+  readonly id?: string | undefined;
+}
+
+export interface CommitResponse {
+  /**
+   * Nothing was written, and no repeat of this request will be. Discard what the function has read
+   * and returned, and run it again with `token`.
+   */
+  readonly runAgain: boolean;
+  readonly token: Uint8Array;
+  /** May be absent if the run had no writes. */
+  readonly result?: WriteResponse | undefined;
+}
+
 /** Reads 1 to 10,000 keys at one instant, in a namespace in serial mode. */
 export interface SnapshotQuery {
   readonly keys: readonly Uint8Array[];
   readonly keysOnly: boolean;
   /**
    * Waits for a turn on the keys. Other writers then wait for up to `hold_ms`, at most 1 s. It is a
-   * version that is unique to the caller; in a conflict, the lower one wins. With `hold_ms` 0, it
+   * version that is unique to the caller, and only names the turn. With `hold_ms` 0, it
    * reserves nothing, and requests with the same turn and keys may share one result.
    */
   readonly turn?: Uint8Array | undefined;
-  readonly holdMs?: number | undefined;
+  readonly holdMs?:
+    | number
+    | undefined;
+  /** The turn reserves only the first so many keys. If absent or 0, all. */
+  readonly reservedKeys?:
+    | number
+    | undefined;
+  /** The token of an open snapshot in which to read. A server of 0.10.0 ignores this field and the next. */
+  readonly token?:
+    | string
+    | undefined;
+  /** A key that cannot be read gets an error of its own. Neither field can be combined with a turn. */
+  readonly allowsFailures?: boolean | undefined;
+}
+
+export interface GetManyRequest {
+  /** Empty: `default`. */
+  readonly namespace: string;
+  readonly keys: readonly Uint8Array[];
+  readonly keysOnly: boolean;
+  /** The token of an open snapshot. Without one, the keys are read at a moment during the call. */
+  readonly snapshot?: string | undefined;
+}
+
+export interface SnapshotLeaseRequest {
+  /** Empty: `default`. */
+  readonly namespace: string;
+  /** Empty for OpenSnapshot. */
+  readonly token: string;
+  /**
+   * Only for OpenSnapshot: it ends if nobody reads or renews it for so long. From 1 s to 24 hours;
+   * default: 5 minutes.
+   */
+  readonly leaseMs?: number | undefined;
+}
+
+export interface SnapshotLease {
+  readonly token: string;
+  /** Its name in `kv job list`. */
+  readonly id: string;
+  /** It has the writes whose version times are not later than this. */
+  readonly cutMs: number;
+  /** The time by which it judges expiry. Unix time in milliseconds. */
+  readonly timeMs: number;
+  readonly clusterId: string;
 }
 
 /** At most 8 MiB of values. */
@@ -256,7 +403,11 @@ export interface KeyState {
     | undefined;
   /** Version of the value or tombstone. Empty if there is none. */
   readonly version: Uint8Array;
-  readonly expiresAtMs?: number | undefined;
+  readonly expiresAtMs?:
+    | number
+    | undefined;
+  /** Set if this key could not be read. If all keys fail, the call fails instead. */
+  readonly error?: Error | undefined;
 }
 
 export interface ReadResponse {
@@ -343,7 +494,11 @@ export interface SerialResult {
    */
   readonly repeated: boolean;
   /** When the transaction's id is forgotten. Unix time in milliseconds. */
-  readonly idExpiresAtMs?: number | undefined;
+  readonly idExpiresAtMs?:
+    | number
+    | undefined;
+  /** The key of each append, in the order of the writes. A session leaves them out. */
+  readonly appendedKeys: readonly Uint8Array[];
 }
 
 /** At most 256 KiB. A larger frame is encoded and split into chunks. */
@@ -569,7 +724,14 @@ export interface Error {
     | number
     | undefined;
   /** For KV_NOT_READY from a node that is loading its part of a backup. */
-  readonly loading?: LoadProgress | undefined;
+  readonly loading?:
+    | LoadProgress
+    | undefined;
+  /**
+   * For a serial write that a condition, counter or id refused: whether no other copy of the request
+   * can still apply. Absent from nodes and routers of 0.10.0.
+   */
+  readonly isFinal?: boolean | undefined;
 }
 
 /** How far a node has come with its part of a restore by node. */
@@ -720,7 +882,11 @@ export interface ScanRequest {
     | number
     | undefined;
   /** Returns the same keys in descending order. Needs a hash tag. See `reverse` in ScanResponse. */
-  readonly reverse?: boolean | undefined;
+  readonly reverse?:
+    | boolean
+    | undefined;
+  /** The token of an open snapshot in which to scan. See `cut_ms` in ScanResponse. */
+  readonly snapshot?: string | undefined;
 }
 
 export interface ScanResponse {
@@ -741,7 +907,11 @@ export interface ScanResponse {
    * Set on each page of a reverse scan. Check it: a node or router that does not know the request's
    * field ignores it.
    */
-  readonly reverse?: boolean | undefined;
+  readonly reverse?:
+    | boolean
+    | undefined;
+  /** Set on each page of a scan in a snapshot. Check it, for the same reason. */
+  readonly cutMs?: number | undefined;
 }
 
 export interface ScanEntry {
@@ -1191,7 +1361,15 @@ export const TransactRequest: MessageFns<TransactRequest> = {
 };
 
 function createBaseTransaction(): Transaction {
-  return { conditions: [], writes: [], id: undefined, retry: undefined, idKey: undefined, turn: undefined };
+  return {
+    conditions: [],
+    writes: [],
+    id: undefined,
+    retry: undefined,
+    idKey: undefined,
+    turn: undefined,
+    optimistic: undefined,
+  };
 }
 
 export const Transaction: MessageFns<Transaction> = {
@@ -1213,6 +1391,9 @@ export const Transaction: MessageFns<Transaction> = {
     }
     if (message.turn !== undefined) {
       writer.uint32(50).bytes(message.turn);
+    }
+    if (message.optimistic !== undefined) {
+      writer.uint32(56).bool(message.optimistic);
     }
     return writer;
   },
@@ -1278,6 +1459,14 @@ export const Transaction: MessageFns<Transaction> = {
             message.turn = reader.bytes();
             continue;
           }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.optimistic = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1299,6 +1488,7 @@ function createBaseCondition(): Condition {
     value: new Uint8Array(0),
     operand: "",
     originUntilMs: undefined,
+    range: undefined,
   };
 }
 
@@ -1321,6 +1511,9 @@ export const Condition: MessageFns<Condition> = {
     }
     if (message.originUntilMs !== undefined) {
       writer.uint32(48).uint64(message.originUntilMs);
+    }
+    if (message.range !== undefined) {
+      KeyRange.encode(message.range, writer.uint32(58).fork()).join();
     }
     return writer;
   },
@@ -1384,6 +1577,150 @@ export const Condition: MessageFns<Condition> = {
             }
 
             message.originUntilMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.range = KeyRange.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseKeyRange(): KeyRange {
+  return { from: new Uint8Array(0), to: new Uint8Array(0), keys: [], prefix: new Uint8Array(0) };
+}
+
+export const KeyRange: MessageFns<KeyRange> = {
+  encode(message: KeyRange, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.from.length !== 0) {
+      writer.uint32(10).bytes(message.from);
+    }
+    if (message.to.length !== 0) {
+      writer.uint32(18).bytes(message.to);
+    }
+    for (const v of message.keys) {
+      ListedKey.encode(v!, writer.uint32(26).fork()).join();
+    }
+    if (message.prefix.length !== 0) {
+      writer.uint32(34).bytes(message.prefix);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): KeyRange {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseKeyRange() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.from = reader.bytes();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.to = reader.bytes();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.keys.push(ListedKey.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.prefix = reader.bytes();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseListedKey(): ListedKey {
+  return { key: new Uint8Array(0), version: new Uint8Array(0) };
+}
+
+export const ListedKey: MessageFns<ListedKey> = {
+  encode(message: ListedKey, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.key.length !== 0) {
+      writer.uint32(10).bytes(message.key);
+    }
+    if (message.version.length !== 0) {
+      writer.uint32(18).bytes(message.version);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ListedKey {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseListedKey() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.key = reader.bytes();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.version = reader.bytes();
             continue;
           }
         }
@@ -1543,8 +1880,545 @@ export const Write: MessageFns<Write> = {
   },
 };
 
+function createBaseReadKeysRequest(): ReadKeysRequest {
+  return { namespace: "", token: new Uint8Array(0), keys: [] };
+}
+
+export const ReadKeysRequest: MessageFns<ReadKeysRequest> = {
+  encode(message: ReadKeysRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.namespace !== "") {
+      writer.uint32(10).string(message.namespace);
+    }
+    if (message.token.length !== 0) {
+      writer.uint32(18).bytes(message.token);
+    }
+    for (const v of message.keys) {
+      writer.uint32(26).bytes(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReadKeysRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReadKeysRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespace = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.token = reader.bytes();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.keys.push(reader.bytes());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseReadKeysResponse(): ReadKeysResponse {
+  return { token: new Uint8Array(0), entries: [] };
+}
+
+export const ReadKeysResponse: MessageFns<ReadKeysResponse> = {
+  encode(message: ReadKeysResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.token.length !== 0) {
+      writer.uint32(10).bytes(message.token);
+    }
+    for (const v of message.entries) {
+      ReadKey.encode(v!, writer.uint32(18).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReadKeysResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReadKeysResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.token = reader.bytes();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.entries.push(ReadKey.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseReadKey(): ReadKey {
+  return { key: new Uint8Array(0), state: undefined };
+}
+
+export const ReadKey: MessageFns<ReadKey> = {
+  encode(message: ReadKey, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.key.length !== 0) {
+      writer.uint32(10).bytes(message.key);
+    }
+    if (message.state !== undefined) {
+      KeyState.encode(message.state, writer.uint32(18).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReadKey {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReadKey() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.key = reader.bytes();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.state = KeyState.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseReadRangeRequest(): ReadRangeRequest {
+  return {
+    namespace: "",
+    token: new Uint8Array(0),
+    prefix: new Uint8Array(0),
+    from: new Uint8Array(0),
+    to: new Uint8Array(0),
+    reverse: false,
+    cursor: "",
+    limit: 0,
+  };
+}
+
+export const ReadRangeRequest: MessageFns<ReadRangeRequest> = {
+  encode(message: ReadRangeRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.namespace !== "") {
+      writer.uint32(10).string(message.namespace);
+    }
+    if (message.token.length !== 0) {
+      writer.uint32(18).bytes(message.token);
+    }
+    if (message.prefix.length !== 0) {
+      writer.uint32(26).bytes(message.prefix);
+    }
+    if (message.from.length !== 0) {
+      writer.uint32(34).bytes(message.from);
+    }
+    if (message.to.length !== 0) {
+      writer.uint32(42).bytes(message.to);
+    }
+    if (message.reverse !== false) {
+      writer.uint32(48).bool(message.reverse);
+    }
+    if (message.cursor !== "") {
+      writer.uint32(58).string(message.cursor);
+    }
+    if (message.limit !== 0) {
+      writer.uint32(64).uint32(message.limit);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReadRangeRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReadRangeRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespace = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.token = reader.bytes();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.prefix = reader.bytes();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.from = reader.bytes();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.to = reader.bytes();
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.reverse = reader.bool();
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.cursor = reader.string();
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.limit = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseReadRangeResponse(): ReadRangeResponse {
+  return { token: new Uint8Array(0), entries: [], cursor: "" };
+}
+
+export const ReadRangeResponse: MessageFns<ReadRangeResponse> = {
+  encode(message: ReadRangeResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.token.length !== 0) {
+      writer.uint32(10).bytes(message.token);
+    }
+    for (const v of message.entries) {
+      ScanEntry.encode(v!, writer.uint32(18).fork()).join();
+    }
+    if (message.cursor !== "") {
+      writer.uint32(26).string(message.cursor);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReadRangeResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReadRangeResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.token = reader.bytes();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.entries.push(ScanEntry.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.cursor = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseCommitRequest(): CommitRequest {
+  return { namespace: "", token: new Uint8Array(0), writes: [], id: undefined };
+}
+
+export const CommitRequest: MessageFns<CommitRequest> = {
+  encode(message: CommitRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.namespace !== "") {
+      writer.uint32(10).string(message.namespace);
+    }
+    if (message.token.length !== 0) {
+      writer.uint32(18).bytes(message.token);
+    }
+    for (const v of message.writes) {
+      Write.encode(v!, writer.uint32(26).fork()).join();
+    }
+    if (message.id !== undefined) {
+      writer.uint32(34).string(message.id);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CommitRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCommitRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespace = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.token = reader.bytes();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.writes.push(Write.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.id = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseCommitResponse(): CommitResponse {
+  return { runAgain: false, token: new Uint8Array(0), result: undefined };
+}
+
+export const CommitResponse: MessageFns<CommitResponse> = {
+  encode(message: CommitResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.runAgain !== false) {
+      writer.uint32(8).bool(message.runAgain);
+    }
+    if (message.token.length !== 0) {
+      writer.uint32(18).bytes(message.token);
+    }
+    if (message.result !== undefined) {
+      WriteResponse.encode(message.result, writer.uint32(26).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CommitResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCommitResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.runAgain = reader.bool();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.token = reader.bytes();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.result = WriteResponse.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 function createBaseSnapshotQuery(): SnapshotQuery {
-  return { keys: [], keysOnly: false, turn: undefined, holdMs: undefined };
+  return {
+    keys: [],
+    keysOnly: false,
+    turn: undefined,
+    holdMs: undefined,
+    reservedKeys: undefined,
+    token: undefined,
+    allowsFailures: undefined,
+  };
 }
 
 export const SnapshotQuery: MessageFns<SnapshotQuery> = {
@@ -1560,6 +2434,15 @@ export const SnapshotQuery: MessageFns<SnapshotQuery> = {
     }
     if (message.holdMs !== undefined) {
       writer.uint32(32).uint32(message.holdMs);
+    }
+    if (message.reservedKeys !== undefined) {
+      writer.uint32(40).uint32(message.reservedKeys);
+    }
+    if (message.token !== undefined) {
+      writer.uint32(66).string(message.token);
+    }
+    if (message.allowsFailures !== undefined) {
+      writer.uint32(72).bool(message.allowsFailures);
     }
     return writer;
   },
@@ -1607,6 +2490,267 @@ export const SnapshotQuery: MessageFns<SnapshotQuery> = {
             }
 
             message.holdMs = reader.uint32();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.reservedKeys = reader.uint32();
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.token = reader.string();
+            continue;
+          }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.allowsFailures = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseGetManyRequest(): GetManyRequest {
+  return { namespace: "", keys: [], keysOnly: false, snapshot: undefined };
+}
+
+export const GetManyRequest: MessageFns<GetManyRequest> = {
+  encode(message: GetManyRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.namespace !== "") {
+      writer.uint32(10).string(message.namespace);
+    }
+    for (const v of message.keys) {
+      writer.uint32(18).bytes(v!);
+    }
+    if (message.keysOnly !== false) {
+      writer.uint32(24).bool(message.keysOnly);
+    }
+    if (message.snapshot !== undefined) {
+      writer.uint32(34).string(message.snapshot);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): GetManyRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseGetManyRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespace = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.keys.push(reader.bytes());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.keysOnly = reader.bool();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.snapshot = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSnapshotLeaseRequest(): SnapshotLeaseRequest {
+  return { namespace: "", token: "", leaseMs: undefined };
+}
+
+export const SnapshotLeaseRequest: MessageFns<SnapshotLeaseRequest> = {
+  encode(message: SnapshotLeaseRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.namespace !== "") {
+      writer.uint32(10).string(message.namespace);
+    }
+    if (message.token !== "") {
+      writer.uint32(18).string(message.token);
+    }
+    if (message.leaseMs !== undefined) {
+      writer.uint32(24).uint32(message.leaseMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SnapshotLeaseRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSnapshotLeaseRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespace = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.token = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.leaseMs = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSnapshotLease(): SnapshotLease {
+  return { token: "", id: "", cutMs: 0, timeMs: 0, clusterId: "" };
+}
+
+export const SnapshotLease: MessageFns<SnapshotLease> = {
+  encode(message: SnapshotLease, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.token !== "") {
+      writer.uint32(10).string(message.token);
+    }
+    if (message.id !== "") {
+      writer.uint32(18).string(message.id);
+    }
+    if (message.cutMs !== 0) {
+      writer.uint32(24).uint64(message.cutMs);
+    }
+    if (message.timeMs !== 0) {
+      writer.uint32(32).uint64(message.timeMs);
+    }
+    if (message.clusterId !== "") {
+      writer.uint32(42).string(message.clusterId);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SnapshotLease {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSnapshotLease() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.token = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.id = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.cutMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.timeMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.clusterId = reader.string();
             continue;
           }
         }
@@ -1702,7 +2846,7 @@ export const Snapshot: MessageFns<Snapshot> = {
 };
 
 function createBaseKeyState(): KeyState {
-  return { found: false, value: undefined, version: new Uint8Array(0), expiresAtMs: undefined };
+  return { found: false, value: undefined, version: new Uint8Array(0), expiresAtMs: undefined, error: undefined };
 }
 
 export const KeyState: MessageFns<KeyState> = {
@@ -1718,6 +2862,9 @@ export const KeyState: MessageFns<KeyState> = {
     }
     if (message.expiresAtMs !== undefined) {
       writer.uint32(32).uint64(message.expiresAtMs);
+    }
+    if (message.error !== undefined) {
+      Error.encode(message.error, writer.uint32(42).fork()).join();
     }
     return writer;
   },
@@ -1765,6 +2912,14 @@ export const KeyState: MessageFns<KeyState> = {
             }
 
             message.expiresAtMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.error = Error.decode(reader, reader.uint32());
             continue;
           }
         }
@@ -2255,7 +3410,7 @@ export const WriteResponse: MessageFns<WriteResponse> = {
 };
 
 function createBaseSerialResult(): SerialResult {
-  return { sums: [], repeated: false, idExpiresAtMs: undefined };
+  return { sums: [], repeated: false, idExpiresAtMs: undefined, appendedKeys: [] };
 }
 
 export const SerialResult: MessageFns<SerialResult> = {
@@ -2268,6 +3423,9 @@ export const SerialResult: MessageFns<SerialResult> = {
     }
     if (message.idExpiresAtMs !== undefined) {
       writer.uint32(24).uint64(message.idExpiresAtMs);
+    }
+    for (const v of message.appendedKeys) {
+      writer.uint32(34).bytes(v!);
     }
     return writer;
   },
@@ -2307,6 +3465,14 @@ export const SerialResult: MessageFns<SerialResult> = {
             }
 
             message.idExpiresAtMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.appendedKeys.push(reader.bytes());
             continue;
           }
         }
@@ -3490,6 +4656,7 @@ function createBaseError(): Error {
     brief: undefined,
     highestBoot: undefined,
     loading: undefined,
+    isFinal: undefined,
   };
 }
 
@@ -3542,6 +4709,9 @@ export const Error: MessageFns<Error> = {
     }
     if (message.loading !== undefined) {
       LoadProgress.encode(message.loading, writer.uint32(130).fork()).join();
+    }
+    if (message.isFinal !== undefined) {
+      writer.uint32(136).bool(message.isFinal);
     }
     return writer;
   },
@@ -3685,6 +4855,14 @@ export const Error: MessageFns<Error> = {
             }
 
             message.loading = LoadProgress.decode(reader, reader.uint32());
+            continue;
+          }
+          case 17: {
+            if (tag !== 136) {
+              break;
+            }
+
+            message.isFinal = reader.bool();
             continue;
           }
         }
@@ -4618,6 +5796,7 @@ function createBaseScanRequest(): ScanRequest {
     maxPages: 0,
     fromToken: undefined,
     reverse: undefined,
+    snapshot: undefined,
   };
 }
 
@@ -4667,6 +5846,9 @@ export const ScanRequest: MessageFns<ScanRequest> = {
     }
     if (message.reverse !== undefined) {
       writer.uint32(128).bool(message.reverse);
+    }
+    if (message.snapshot !== undefined) {
+      writer.uint32(138).string(message.snapshot);
     }
     return writer;
   },
@@ -4804,6 +5986,14 @@ export const ScanRequest: MessageFns<ScanRequest> = {
             message.reverse = reader.bool();
             continue;
           }
+          case 17: {
+            if (tag !== 138) {
+              break;
+            }
+
+            message.snapshot = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4826,6 +6016,7 @@ function createBaseScanResponse(): ScanResponse {
     clusterId: "",
     isSnapshot: undefined,
     reverse: undefined,
+    cutMs: undefined,
   };
 }
 
@@ -4851,6 +6042,9 @@ export const ScanResponse: MessageFns<ScanResponse> = {
     }
     if (message.reverse !== undefined) {
       writer.uint32(56).bool(message.reverse);
+    }
+    if (message.cutMs !== undefined) {
+      writer.uint32(64).uint64(message.cutMs);
     }
     return writer;
   },
@@ -4922,6 +6116,14 @@ export const ScanResponse: MessageFns<ScanResponse> = {
             }
 
             message.reverse = reader.bool();
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.cutMs = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -5106,6 +6308,76 @@ export const KvService = {
     responseDeserialize: (value: Buffer): WriteResponse => WriteResponse.decode(value),
   },
   /**
+   * These three run a function as one transaction, in a namespace in serial mode. Each call takes
+   * the token of the last response, on any node or router. See docs/coding/grpc.md.
+   */
+  readKeys: {
+    path: "/kv.v1.Kv/ReadKeys" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ReadKeysRequest): Buffer => Buffer.from(ReadKeysRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): ReadKeysRequest => ReadKeysRequest.decode(value),
+    responseSerialize: (value: ReadKeysResponse): Buffer => Buffer.from(ReadKeysResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): ReadKeysResponse => ReadKeysResponse.decode(value),
+  },
+  readRange: {
+    path: "/kv.v1.Kv/ReadRange" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ReadRangeRequest): Buffer => Buffer.from(ReadRangeRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): ReadRangeRequest => ReadRangeRequest.decode(value),
+    responseSerialize: (value: ReadRangeResponse): Buffer => Buffer.from(ReadRangeResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): ReadRangeResponse => ReadRangeResponse.decode(value),
+  },
+  commit: {
+    path: "/kv.v1.Kv/Commit" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: CommitRequest): Buffer => Buffer.from(CommitRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): CommitRequest => CommitRequest.decode(value),
+    responseSerialize: (value: CommitResponse): Buffer => Buffer.from(CommitResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): CommitResponse => CommitResponse.decode(value),
+  },
+  /** Reads up to 4,000 keys of a namespace in serial mode at one moment, without locking them. */
+  getMany: {
+    path: "/kv.v1.Kv/GetMany" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: GetManyRequest): Buffer => Buffer.from(GetManyRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): GetManyRequest => GetManyRequest.decode(value),
+    responseSerialize: (value: Snapshot): Buffer => Buffer.from(Snapshot.encode(value).finish()),
+    responseDeserialize: (value: Buffer): Snapshot => Snapshot.decode(value),
+  },
+  /** Opens a namespace in serial mode at one moment. Pass the token to GetMany and Scan, on any node. */
+  openSnapshot: {
+    path: "/kv.v1.Kv/OpenSnapshot" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: SnapshotLeaseRequest): Buffer => Buffer.from(SnapshotLeaseRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): SnapshotLeaseRequest => SnapshotLeaseRequest.decode(value),
+    responseSerialize: (value: SnapshotLease): Buffer => Buffer.from(SnapshotLease.encode(value).finish()),
+    responseDeserialize: (value: Buffer): SnapshotLease => SnapshotLease.decode(value),
+  },
+  /** Starts a snapshot's lease again, as every read does. Fails with KV_SNAPSHOT_ENDED if it has ended. */
+  renewSnapshot: {
+    path: "/kv.v1.Kv/RenewSnapshot" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: SnapshotLeaseRequest): Buffer => Buffer.from(SnapshotLeaseRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): SnapshotLeaseRequest => SnapshotLeaseRequest.decode(value),
+    responseSerialize: (value: SnapshotLease): Buffer => Buffer.from(SnapshotLease.encode(value).finish()),
+    responseDeserialize: (value: Buffer): SnapshotLease => SnapshotLease.decode(value),
+  },
+  closeSnapshot: {
+    path: "/kv.v1.Kv/CloseSnapshot" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: SnapshotLeaseRequest): Buffer => Buffer.from(SnapshotLeaseRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): SnapshotLeaseRequest => SnapshotLeaseRequest.decode(value),
+    responseSerialize: (value: SnapshotLease): Buffer => Buffer.from(SnapshotLease.encode(value).finish()),
+    responseDeserialize: (value: Buffer): SnapshotLease => SnapshotLease.decode(value),
+  },
+  /**
    * Lists the keys of a namespace in token order, one page per message. Keys with the same hash tag
    * come in key order. After an error, call any node again with the last cursor.
    */
@@ -5153,6 +6425,20 @@ export interface KvServer extends UntypedServiceImplementation {
   delete: handleUnaryCall<DeleteRequest, WriteResponse>;
   /** Conditional writes, additions and transactions, in a namespace in serial mode. */
   transact: handleUnaryCall<TransactRequest, WriteResponse>;
+  /**
+   * These three run a function as one transaction, in a namespace in serial mode. Each call takes
+   * the token of the last response, on any node or router. See docs/coding/grpc.md.
+   */
+  readKeys: handleUnaryCall<ReadKeysRequest, ReadKeysResponse>;
+  readRange: handleUnaryCall<ReadRangeRequest, ReadRangeResponse>;
+  commit: handleUnaryCall<CommitRequest, CommitResponse>;
+  /** Reads up to 4,000 keys of a namespace in serial mode at one moment, without locking them. */
+  getMany: handleUnaryCall<GetManyRequest, Snapshot>;
+  /** Opens a namespace in serial mode at one moment. Pass the token to GetMany and Scan, on any node. */
+  openSnapshot: handleUnaryCall<SnapshotLeaseRequest, SnapshotLease>;
+  /** Starts a snapshot's lease again, as every read does. Fails with KV_SNAPSHOT_ENDED if it has ended. */
+  renewSnapshot: handleUnaryCall<SnapshotLeaseRequest, SnapshotLease>;
+  closeSnapshot: handleUnaryCall<SnapshotLeaseRequest, SnapshotLease>;
   /**
    * Lists the keys of a namespace in token order, one page per message. Keys with the same hash tag
    * come in key order. After an error, call any node again with the last cursor.
@@ -5237,6 +6523,115 @@ export interface KvClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: WriteResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * These three run a function as one transaction, in a namespace in serial mode. Each call takes
+   * the token of the last response, on any node or router. See docs/coding/grpc.md.
+   */
+  readKeys(
+    request: ReadKeysRequest,
+    callback: (error: ServiceError | null, response: ReadKeysResponse) => void,
+  ): ClientUnaryCall;
+  readKeys(
+    request: ReadKeysRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ReadKeysResponse) => void,
+  ): ClientUnaryCall;
+  readKeys(
+    request: ReadKeysRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ReadKeysResponse) => void,
+  ): ClientUnaryCall;
+  readRange(
+    request: ReadRangeRequest,
+    callback: (error: ServiceError | null, response: ReadRangeResponse) => void,
+  ): ClientUnaryCall;
+  readRange(
+    request: ReadRangeRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ReadRangeResponse) => void,
+  ): ClientUnaryCall;
+  readRange(
+    request: ReadRangeRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ReadRangeResponse) => void,
+  ): ClientUnaryCall;
+  commit(
+    request: CommitRequest,
+    callback: (error: ServiceError | null, response: CommitResponse) => void,
+  ): ClientUnaryCall;
+  commit(
+    request: CommitRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: CommitResponse) => void,
+  ): ClientUnaryCall;
+  commit(
+    request: CommitRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: CommitResponse) => void,
+  ): ClientUnaryCall;
+  /** Reads up to 4,000 keys of a namespace in serial mode at one moment, without locking them. */
+  getMany(request: GetManyRequest, callback: (error: ServiceError | null, response: Snapshot) => void): ClientUnaryCall;
+  getMany(
+    request: GetManyRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: Snapshot) => void,
+  ): ClientUnaryCall;
+  getMany(
+    request: GetManyRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: Snapshot) => void,
+  ): ClientUnaryCall;
+  /** Opens a namespace in serial mode at one moment. Pass the token to GetMany and Scan, on any node. */
+  openSnapshot(
+    request: SnapshotLeaseRequest,
+    callback: (error: ServiceError | null, response: SnapshotLease) => void,
+  ): ClientUnaryCall;
+  openSnapshot(
+    request: SnapshotLeaseRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: SnapshotLease) => void,
+  ): ClientUnaryCall;
+  openSnapshot(
+    request: SnapshotLeaseRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: SnapshotLease) => void,
+  ): ClientUnaryCall;
+  /** Starts a snapshot's lease again, as every read does. Fails with KV_SNAPSHOT_ENDED if it has ended. */
+  renewSnapshot(
+    request: SnapshotLeaseRequest,
+    callback: (error: ServiceError | null, response: SnapshotLease) => void,
+  ): ClientUnaryCall;
+  renewSnapshot(
+    request: SnapshotLeaseRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: SnapshotLease) => void,
+  ): ClientUnaryCall;
+  renewSnapshot(
+    request: SnapshotLeaseRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: SnapshotLease) => void,
+  ): ClientUnaryCall;
+  closeSnapshot(
+    request: SnapshotLeaseRequest,
+    callback: (error: ServiceError | null, response: SnapshotLease) => void,
+  ): ClientUnaryCall;
+  closeSnapshot(
+    request: SnapshotLeaseRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: SnapshotLease) => void,
+  ): ClientUnaryCall;
+  closeSnapshot(
+    request: SnapshotLeaseRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: SnapshotLease) => void,
   ): ClientUnaryCall;
   /**
    * Lists the keys of a namespace in token order, one page per message. Keys with the same hash tag

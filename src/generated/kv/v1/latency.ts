@@ -6,7 +6,7 @@
 
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
-import { UncountedNode } from "./hot.js";
+import { HotKey, UncountedNode } from "./hot.js";
 
 export const protobufPackage = "kv.v1";
 
@@ -40,7 +40,11 @@ export interface LatencyResponse {
     | FailedAttempts
     | undefined;
   /** Absent unless a large part of the attempts was rejected, as by a rate limit. */
-  readonly rejections?: FailedAttempts | undefined;
+  readonly rejections?:
+    | FailedAttempts
+    | undefined;
+  /** The keys with the most waiters, each in its worst 10 seconds. At most three. */
+  readonly contendedKeys: readonly HotKey[];
 }
 
 /** The attempts of client operations that several nodes failed. A call that retries makes several. */
@@ -273,6 +277,7 @@ function createBaseLatencyResponse(): LatencyResponse {
     uncounted: [],
     failures: undefined,
     rejections: undefined,
+    contendedKeys: [],
   };
 }
 
@@ -310,6 +315,9 @@ export const LatencyResponse: MessageFns<LatencyResponse> = {
     }
     if (message.rejections !== undefined) {
       FailedAttempts.encode(message.rejections, writer.uint32(90).fork()).join();
+    }
+    for (const v of message.contendedKeys) {
+      HotKey.encode(v!, writer.uint32(98).fork()).join();
     }
     return writer;
   },
@@ -413,6 +421,14 @@ export const LatencyResponse: MessageFns<LatencyResponse> = {
             }
 
             message.rejections = FailedAttempts.decode(reader, reader.uint32());
+            continue;
+          }
+          case 12: {
+            if (tag !== 98) {
+              break;
+            }
+
+            message.contendedKeys.push(HotKey.decode(reader, reader.uint32()));
             continue;
           }
         }

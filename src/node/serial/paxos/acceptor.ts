@@ -7,6 +7,7 @@ import {
   highestBallot,
   isAbove,
   isSame,
+  placeOf,
   predecessorOf,
 } from '../../../core/serial/paxos-rules.js';
 import {
@@ -45,6 +46,7 @@ import {
   type Store,
 } from '../../../store/api/access.js';
 import type { ContextParts } from '../../services.js';
+import { amendedProposal, voteFor } from './amendment.js';
 import type { BallotGate } from './ballot-gate.js';
 import type { CommitQueue } from './commit-queue.js';
 import { RegisterWrite, type RegisterWriteParts } from './register-write.js';
@@ -167,7 +169,7 @@ export class Acceptor {
     const isHeld = copies.every(
       (copy, at) => !(copy instanceof Uint8Array) && !isAbove(head.written[at]!.version, copy),
     );
-    if (isHeld && isAbove(version, register.damagedBelow))
+    if (isHeld && isAbove(placeOf(head), register.damagedBelow))
       await this.#storeChange(
         this.#learn(register, head, (write, vote) => write.adopt(vote, head)),
       );
@@ -181,7 +183,7 @@ export class Acceptor {
       head === undefined ||
       register.open !== undefined ||
       head.lockTable !== undefined ||
-      head.ballot.ms > state.watermarkOf(register.address)
+      higherOf(head.ballot, head.version).ms > state.watermarkOf(register.address)
     )
       return;
     const write = new RegisterWrite(this.#parts, register);
@@ -233,6 +235,7 @@ export class Acceptor {
         );
       if (request.kind === 'offer')
         return this.#refusalOf(register, request) ?? this.#takeOffer(register, request, read);
+      if (request.kind === 'amend') return this.#amend(register, request);
       if (request.kind === 'commit') return this.#commit(register, request);
       return this.#reportState(register, request, read);
     } catch (error) {
@@ -318,12 +321,30 @@ export class Acceptor {
       : DIFFERS;
   }
 
+  /** Votes for an amendment, and commits it together with the decision that it amends. */
+  #amend(register: Register, request: RequestOf<'amend'>): SerialReplyBody | Change {
+    const vote = voteFor(request);
+    if (isSame(vote.ballot, register.head?.ballot)) return this.#accepted();
+    this.#refuseDamaged(register, request);
+    this.#parts.gate.admit(vote.version);
+    const proposal = amendedProposal(register, request);
+    const rejection = this.#rejectionOf(register, vote.ballot);
+    if (rejection !== undefined || proposal === undefined) return rejection ?? LACKS;
+    const change = this.#learn(register, vote, (write) => write.commit(vote, proposal, {}));
+    assert(change.kind === 'change', 'an amendment follows the last vote');
+    const applied = (): SerialReplyBody => {
+      change.applied();
+      return this.#accepted();
+    };
+    return { kind: 'change', write: change.write, applied };
+  }
+
   /**
    * Rejects a ballot below the register's promise, its vote or the gate's fence. An equal ballot
    * passes: ballots are unique, so it comes from the same proposer.
    */
   #rejectionOf(register: Register, ballot: Version): SerialReplyBody | undefined {
-    const lowest = this.#parts.gate.lowest(register.address.token);
+    const lowest = this.#parts.gate.lowest(register.address);
     const highest = highestBallot(register, higherOf(register.promised, lowest));
     return isAbove(highest, ballot) ? { kind: 'rejected', ballot: highest } : undefined;
   }
@@ -444,7 +465,8 @@ export class Acceptor {
       if (proposal === undefined) return LACKS;
       // A decision from before the damage would replace the unreadable head, and the next start
       // would not know that votes are missing.
-      if (!isAbove(version, register.damagedBelow) && commit.isUnanimous !== true) return LACKS;
+      if (!isAbove(placeOf(commit), register.damagedBelow) && commit.isUnanimous !== true)
+        return LACKS;
       if (proposal !== register.open?.proposal && !commit.isNeeded && proposal.records.length > 0)
         this.#requireSpace(useOf(proposal), proposalBytes(proposal));
       return this.#learn(register, commit, (write, vote) => write.commit(vote, proposal, {}));
@@ -456,14 +478,14 @@ export class Acceptor {
   /** `commit` adds the decision to the write, under the vote that becomes the head. */
   #learn(
     register: Register,
-    { ballot, version }: Vote,
+    vote: Vote,
     commit: (write: RegisterWrite, head: Vote) => void,
   ): SerialReplyBody | Change {
     const { registers, hlc, clock } = this.#parts;
     const { damagedBelow } = register;
-    const next = afterCommit(register, { ballot, version });
+    const next = afterCommit(register, vote);
     // Only a decision that started after the damage makes the unreadable votes obsolete.
-    const isHealed = damagedBelow !== undefined && isAbove(version, damagedBelow);
+    const isHealed = damagedBelow !== undefined && isAbove(placeOf(vote), damagedBelow);
     if (next === undefined) return DONE;
     assertAcceptorAdvances(register, next);
     const write = new RegisterWrite(this.#parts, register);
@@ -474,7 +496,7 @@ export class Acceptor {
       kind: 'change',
       write,
       applied: () => {
-        hlc.observe(ballot);
+        hlc.observe(higherOf(vote.ballot, vote.version));
         if (isHealed) register.damagedBelow = undefined;
         const { head, open } = next;
         registers.update(register, { head, open, lockTable: write.lockTable }, clock.monotonicMs());

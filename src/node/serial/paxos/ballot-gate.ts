@@ -26,6 +26,7 @@ const SLOTS_PER_FENCE = 256;
 export class BallotGate {
   readonly #parts: BallotGateParts;
   readonly #fencesMs = new Float64Array(SLOT_COUNT / SLOTS_PER_FENCE);
+  readonly #cutsMs = new Map<number, number>();
   #lostBelowMs: number | undefined;
 
   constructor(parts: BallotGateParts) {
@@ -37,13 +38,14 @@ export class BallotGate {
    * Returns the lowest ballot that this replica takes for a token. A lower one may conflict with a
    * forgotten promise, or fall below a purge watermark.
    */
-  lowest(token: Token): Version {
+  lowest({ namespace, token }: { readonly namespace: number; readonly token: Token }): Version {
     const { hlc, settings } = this.#parts;
     const nowMs = hlc.versionMs();
     // No watermark rises while an owner's clock is not compared, and its ballots may lag.
     const ageAt = hlc.isCompared() ? forgottenAgeAt : graceAgeAt;
     const purgeableMs = Math.floor(nowMs - ageAt(settings(), nowMs)) + 1;
-    return ballotAt(Math.max(this.#fencesMs[fenceOf(slotOf(token))]!, purgeableMs));
+    const cutMs = this.#cutsMs.get(namespace) ?? 0;
+    return ballotAt(Math.max(this.#fencesMs[fenceOf(slotOf(token))]!, cutMs, purgeableMs));
   }
 
   /**
@@ -69,6 +71,12 @@ export class BallotGate {
     for (const { from, to } of runs)
       for (let at = fenceOf(from); at <= fenceOf(to - 1); at++)
         this.#fencesMs[at] = Math.max(this.#fencesMs[at]!, ms);
+  }
+
+  /** Like `fence`, for whole namespaces. @throws KvError */
+  fenceNamespaces(ids: readonly number[], ms: number): void {
+    this.admit(ballotAt(ms));
+    for (const id of ids) this.#cutsMs.set(id, Math.max(this.#cutsMs.get(id) ?? 0, ms));
   }
 
   /**

@@ -1,6 +1,8 @@
 import type { KvError } from '../../../core/errors.js';
 import type { Intent } from '../../../core/serial/lock-table.js';
-import type { PartitionRange, BallotUse } from '../../../core/serial/serial-messages.js';
+import type { BallotUse } from '../../../core/serial/serial-messages.js';
+import { outcomeBytes } from '../../../core/serial/steps.js';
+import { transactionBytes } from '../../../core/transaction.js';
 import type { Version } from '../../../core/version/version.js';
 import { byteText } from '../../../stdx/byte-text.js';
 import type { OperationKind } from '../../routing/explain.js';
@@ -11,6 +13,7 @@ import {
   isAddition,
   keysReadBy,
   stepOf,
+  transactionIn,
   useOf,
   type Command,
   type Effect,
@@ -74,6 +77,20 @@ export interface QueuedCommand {
 
 const MAX_TIME_MS = 2 ** 48 - 1;
 
+/** Returns what a command counts towards the limits of a ballot. A range counts as a key. */
+export function sizeOf(command: Command): { readonly keys: number; readonly bytes: number } {
+  const step = stepOf(command);
+  if (step?.kind === 'resolve') return { keys: 1, bytes: outcomeBytes(step.outcome) };
+  const transaction = transactionIn(command);
+  if (transaction === undefined) return { keys: Math.max(1, keysReadBy(command).length), bytes: 0 };
+  const { conditions, writes } = transaction;
+  const reads = 'reads' in transaction ? transaction.reads.length : 0;
+  let bytes = transactionBytes(transaction);
+  if (step?.kind === 'decide')
+    for (const { part } of step.borrowed ?? []) bytes += transactionBytes(part);
+  return { keys: Math.max(1, conditions.length + writes.length + reads), bytes };
+}
+
 export function fallbackOf({ submission: { command } }: QueuedCommand): Fallback | undefined {
   return command.kind === 'settle' ? command.fallback : undefined;
 }
@@ -119,11 +136,6 @@ export function useOfBatch(batch: readonly QueuedCommand[]): BallotUse | undefin
 export function operationOf({ submission: { command } }: QueuedCommand): OperationKind {
   if (command.kind === 'step') return command.step.kind === 'lockTable' ? 'read' : 'write';
   return command.kind === 'write' || command.kind === 'settle' ? 'write' : 'read';
-}
-
-export function rangeOf(batch: readonly QueuedCommand[]): PartitionRange | undefined {
-  const { command } = batch[batch.length - 1]!.submission;
-  return command.kind === 'scan' ? command.range : undefined;
 }
 
 export function keysOf(batch: readonly QueuedCommand[]): readonly Uint8Array[] {

@@ -1,8 +1,9 @@
 import type { KvError } from '../../../core/errors.js';
-import type { Intent } from '../../../core/serial/lock-table.js';
-import type { PartitionRange, BallotUse } from '../../../core/serial/serial-messages.js';
+import type { SnapshotRequest } from '../../../core/operations.js';
+import type { Intent, Report } from '../../../core/serial/lock-table.js';
+import type { PartitionRange, BallotUse, Receipt } from '../../../core/serial/serial-messages.js';
 import type { CallIdentity, Part, Step, StepResult } from '../../../core/serial/steps.js';
-import type { PartitionSnapshot } from '../../../core/snapshot.js';
+import type { KeyState, PartitionSnapshot } from '../../../core/snapshot.js';
 import type { Transaction } from '../../../core/transaction.js';
 import type { StoredRecord } from '../../../core/version/record.js';
 import type { Version } from '../../../core/version/version.js';
@@ -12,21 +13,34 @@ import type { ScannedRange } from './range-read.js';
 /** A transaction and the identity that makes its retries safe. */
 export interface Write extends Transaction, CallIdentity {
   readonly kind: 'write';
-  /** The age of the reservations that it ends. */
+  /** The name of the reservations that it ends. */
   readonly turn: Version | undefined;
+  readonly isOptimistic?: boolean | undefined;
   /** The user's id has a claim, so it holds in the whole namespace. */
   readonly isClaimed?: boolean;
   /** The write as its caller gave it, if this one is in the order of its keys. */
   readonly given?: Write;
 }
 
+/** What a borrowed partition held when it locked a batch's keys and ids. It never leaves the node that took it. */
+export interface Loan {
+  readonly attempt: Version;
+  readonly partition: Uint8Array;
+  /** That of its intent. */
+  readonly version: Version;
+  readonly report: Report;
+  readonly keys: readonly Uint8Array[];
+  readonly entries: readonly KeyState[];
+  readonly receipts: readonly Receipt[];
+}
+
 /** The work that can be queued for a partition. */
 export type Command =
   | Write
   | { readonly kind: 'read'; readonly key: Uint8Array }
-  | { readonly kind: 'snapshot'; readonly keys: readonly Uint8Array[]; readonly keysOnly: boolean }
+  | Pick<SnapshotRequest, 'kind' | 'keys' | 'keysOnly' | 'turn'>
   | { readonly kind: 'scan'; readonly range: PartitionRange }
-  | { readonly kind: 'step'; readonly step: Step }
+  | { readonly kind: 'step'; readonly step: Step; readonly loans?: readonly Loan[] | undefined }
   /** Decides a proposal, so that every earlier one is committed on a quorum or can never apply. */
   | { readonly kind: 'settle'; readonly fallback?: Fallback | undefined };
 
@@ -48,13 +62,27 @@ export type Effect =
     }
   | { readonly kind: 'snapshot'; readonly snapshot: PartitionSnapshot }
   | { readonly kind: 'scanned'; readonly scanned: ScannedRange | undefined }
-  | { readonly kind: 'stepped'; readonly result: StepResult }
+  /** `loanEnds` has the loans that the same decision has ended. */
+  | {
+      readonly kind: 'stepped';
+      readonly result: StepResult;
+      readonly loanEnds?: ReadonlyMap<Loan, StepResult>;
+    }
+  /** A `decide` has changed nothing, and needs new loans. */
+  | { readonly kind: 'unlent' }
+  /** The command has changed nothing, and runs in the next ballot. */
+  | { readonly kind: 'again' }
   | { readonly kind: 'settled' }
   /** The command has changed nothing, and runs again when the intent is gone. */
   | { readonly kind: 'blocked'; readonly by: Intent }
   | { readonly kind: 'refused'; readonly error: KvError };
 
 const NONE = [] as const;
+
+/** Whether a command has changed nothing, and will run again. */
+export function isPutOff({ kind }: Effect): boolean {
+  return kind === 'blocked' || kind === 'again';
+}
 
 export function stepOf(command: Command): Step | undefined {
   return command.kind === 'step' ? command.step : undefined;
@@ -69,7 +97,7 @@ export function transactionIn(command: Command): Write | Part | undefined {
   return command.kind === 'write' ? command : partOf(command);
 }
 
-/** Returns the keys whose records a command needs. A plain put or delete needs none. */
+/** Returns the keys whose records a command needs. A plain put, a delete and a range need none. */
 export function keysReadBy(command: Command): readonly Uint8Array[] {
   if (command.kind === 'snapshot') return command.keys;
   if (command.kind === 'read') return [command.key];
@@ -78,23 +106,22 @@ export function keysReadBy(command: Command): readonly Uint8Array[] {
 }
 
 export function keysReadIn(transaction: Write | Part): readonly Uint8Array[] {
-  const keys = transaction.conditions.map(({ key }) => key);
+  const keys: Uint8Array[] = [];
+  for (const { kind, key } of transaction.conditions) if (kind !== 'range') keys.push(key);
   for (const { kind, key } of transaction.writes) if (kind === 'add') keys.push(key);
   return 'reads' in transaction ? keys.concat(transaction.reads) : keys;
 }
 
-/** Returns the keys that a command reads or writes. */
-export function keysUsedBy(command: Command): readonly Uint8Array[] {
-  return keysReadBy(command).concat(transactionIn(command)?.writes.map(({ key }) => key) ?? NONE);
-}
-
 /** Returns the ids whose receipts a step needs. A full disk may refuse a prepare with ids, unless its use is `finish`. */
-export function idsOf(step: Step): readonly Uint8Array[] {
+export function idsOf({ step, loans }: Extract<Command, { kind: 'step' }>): readonly Uint8Array[] {
   if (step.kind === 'abort') return [encodeId(step.attempt)];
   if (step.kind === 'claim') return [claimIdOf(step.id), step.id];
   if (!('part' in step)) return NONE;
+  const ids = [encodeId(step.attempt)];
   const id = step.part.call?.id ?? step.part.claimedId;
-  return id === undefined ? [encodeId(step.attempt)] : [encodeId(step.attempt), id];
+  if (id !== undefined) ids.push(id);
+  for (const { attempt } of loans ?? NONE) ids.push(encodeId(attempt));
+  return step.kind === 'intend' && step.loanIds !== undefined ? ids.concat(step.loanIds) : ids;
 }
 
 /** Returns the time from which the receipts that a command needs are counted. */

@@ -1,7 +1,7 @@
 import { KvError } from '../../../core/errors.js';
 import { isAvailable } from '../../../core/features.js';
 import { LIMITS } from '../../../core/limits.js';
-import { isPurgeable, type CutOffs } from '../../../core/repair/cut-offs.js';
+import { isPurgeable, NO_CUT_OFFS, type CutOffs } from '../../../core/repair/cut-offs.js';
 import {
   ballotAt,
   EXPIRY_WRITER,
@@ -9,16 +9,14 @@ import {
   isAbove,
   isAheadOfVotes,
   isDecidedExpiry,
+  isSame,
+  quorumStateOf,
   type QuorumState,
 } from '../../../core/serial/paxos-rules.js';
-import type { FinalWrite } from '../../../core/serial/lock-table.js';
-import type {
-  KeyValue,
-  PartitionRange,
-  PartitionState,
-  Receipt,
-} from '../../../core/serial/serial-messages.js';
+import type { AttemptOutcome, FinalWrite, Intent } from '../../../core/serial/lock-table.js';
+import type { KeyValue, PartitionState, Receipt } from '../../../core/serial/serial-messages.js';
 import type { PartitionAddress } from '../../../core/serial/state-format.js';
+import { tokenOf } from '../../../core/ring/token.js';
 import type { CallIdentity } from '../../../core/serial/steps.js';
 import type { ClusterSettings } from '../../../core/settings.js';
 import type { KeyState, PartitionSnapshot } from '../../../core/snapshot.js';
@@ -34,22 +32,27 @@ import { effectiveView, type ExpiryTimes } from '../../../core/version/expiry.js
 import { highestOf, unconfirmedClock } from '../../../core/version/hlc.js';
 import { originOf, withOrigin } from '../../../core/version/origin.js';
 import { decodeRecord, makeRecord } from '../../../core/version/record-codec.js';
-import type { RecordContent, StoredRecord } from '../../../core/version/record.js';
+import type { RecordContent, RecordHead, StoredRecord } from '../../../core/version/record.js';
 import { expiryOf } from '../../../core/version/time-to-live.js';
 import type { Version } from '../../../core/version/version.js';
+import { assert } from '../../../stdx/assert.js';
 import { byteText } from '../../../stdx/byte-text.js';
 import { utf8Encode } from '../../../stdx/bytes.js';
 import { formatDuration } from '../../../stdx/duration.js';
 import { transientBytes } from '../../../stdx/transient-bytes.js';
 import {
   isAddition,
+  isPutOff,
   keysReadBy,
   keysReadIn,
   type Command,
   type Effect,
+  type Loan,
   type Write,
 } from './commands.js';
+import { changesOnResolve, finalRecords } from '../transactions/final-records.js';
 import { LockTableDraft } from '../transactions/lock-table-draft.js';
+import { locksOfCommand } from '../transactions/locks.js';
 import {
   encodeResult,
   cancellationIn,
@@ -58,9 +61,10 @@ import {
   refusalCodeOf,
   withCall,
 } from '../receipts/receipts.js';
-import { repeatOf, sumsAsGiven } from '../receipts/repeats.js';
+import { refusalOf, repeatOf, sumsAsGiven } from '../receipts/repeats.js';
 import { SERIAL_LIMITS } from '../serial-limits.js';
-import { mergeRange, type ScannedRange } from './range-read.js';
+import { RangeDraft, SCAN } from './range-draft.js';
+import type { ScannedRange } from './range-read.js';
 
 /** The replies of a quorum whose newest proposal is decided. */
 export interface DraftBasis {
@@ -70,7 +74,8 @@ export interface DraftBasis {
   /** What some replica may have purged. */
   readonly purged: CutOffs;
   readonly keys: readonly Uint8Array[];
-  readonly range?: PartitionRange | undefined;
+  /** The ranges that the batch reads, by their names. */
+  readonly scanned?: ReadonlyMap<string, ScannedRange> | undefined;
   readonly states: readonly (PartitionState | undefined)[];
   readonly quorumState: QuorumState;
   /** The highest hybrid clock among the replies and the coordinator. It may be seconds ahead. */
@@ -97,7 +102,7 @@ export class Draft {
   readonly #receipts = new Map<string, Receipt>();
   /** The keys whose values have expired, and still need a decided tombstone. */
   readonly #expired: { readonly key: Uint8Array; readonly expiresAtMs: number }[] = [];
-  readonly #scanned: ScannedRange | undefined;
+  readonly #ranges: RangeDraft | undefined;
   /** Set while the clock is unconfirmed: the keys whose values have expired by it. */
   readonly #doubtful: Set<string> | undefined;
   /** Undefined while the partition has no lock table, and no step has run. */
@@ -123,8 +128,7 @@ export class Draft {
     this.#needsDecision = !quorumState.isAgreed;
     for (const state of states) if (state !== undefined) this.#learn(state.receipts);
     if (quorumState.proposal !== undefined) this.#learn(quorumState.proposal.receipts);
-    this.#scanned = basis.range && mergeRange(basis, basis.range);
-    for (const { record } of this.#scanned?.copies ?? []) this.#requireDecisionOf(record.version);
+    this.#ranges = basis.scanned && this.#takeRanges(basis.scanned);
     if (keys.length === 0) return;
     const open = new Map(
       quorumState.proposal?.records.map(({ key, value }) => [byteText(key), value]),
@@ -155,6 +159,11 @@ export class Draft {
 
   get lockTable(): LockTableDraft {
     return (this.#lockTable ??= new LockTableDraft(undefined));
+  }
+
+  get ranges(): RangeDraft {
+    assert(this.#ranges !== undefined, 'a ballot reads the ranges of its conditions');
+    return this.#ranges;
   }
 
   /** The lock table to propose. */
@@ -191,6 +200,24 @@ export class Draft {
       this.#put(key, { version, tombstone: true, expiresAtMs, value: NO_VALUE });
   }
 
+  /** Returns a draft of a borrowed partition. Its lender has judged expiry and purges already. */
+  borrow({ partition, keys, entries, receipts }: Loan): Draft {
+    const address = {
+      namespace: this.#basis.address.namespace,
+      token: tokenOf(partition),
+      partition,
+    };
+    const empty = { keys: [], scanned: undefined, states: [], purged: NO_CUT_OFFS };
+    const quorumState = quorumStateOf([], () => true);
+    const draft = new Draft({ ...this.#basis, address, quorumState, ...empty }, this.#atLeastMs);
+    for (const [at, { found, value = NO_VALUE, version, expiresAtMs }] of entries.entries())
+      if (version !== undefined)
+        draft.#put(keys[at]!, { version, tombstone: !found, expiresAtMs, value });
+    draft.#written.clear();
+    draft.#learn(receipts);
+    return draft;
+  }
+
   /** Runs a command. A write gives `version` to its records. */
   run(command: Exclude<Command, { kind: 'step' }>, version: Version): Effect {
     if (command.kind === 'write') return this.#write(command, version);
@@ -198,14 +225,11 @@ export class Draft {
       this.#needsDecision = true;
       return { kind: 'settled' };
     }
-    if (command.kind === 'scan') {
-      const by = this.#lockTable?.writerOf(command.range.prefix);
-      return by ? { kind: 'blocked', by } : { kind: 'scanned', scanned: this.#scanned };
-    }
-    const reads = keysReadBy(command);
-    const by = this.#lockTable?.blockerOf({ reads, writes: [] });
+    const by = this.#lockTable?.blockerOf(locksOfCommand(command, version));
     if (by !== undefined) return { kind: 'blocked', by };
-    const refusal = this.refuseUnconfirmed(reads);
+    if (command.kind === 'scan')
+      return { kind: 'scanned', scanned: this.#basis.scanned?.get(SCAN) };
+    const refusal = this.refuseUnconfirmed(keysReadBy(command));
     if (refusal !== undefined) return refusal;
     if (command.kind === 'snapshot')
       return { kind: 'snapshot', snapshot: this.snapshotOf(command.keys, command.keysOnly) };
@@ -250,6 +274,11 @@ export class Draft {
     const { nowMs } = this.#basis;
     if (nowMs < ms + SERIAL_LIMITS.retryMs) return undefined;
     return { kind: 'refused', error: tooOld(ms, nowMs) };
+  }
+
+  /** Returns the receipts of some ids, including every cancellation. */
+  receiptsOf(ids: readonly Uint8Array[]): readonly Receipt[] {
+    return ids.flatMap((id) => this.#receipts.get(byteText(id)) ?? []);
   }
 
   /** Returns the receipt of an id. A cancellation counts only for a `caller` that it rules out. */
@@ -297,10 +326,20 @@ export class Draft {
 
   /** Returns the error of the first condition that does not hold. */
   refusalBy(conditions: readonly Condition[]): KvError | undefined {
-    return conditionsRefusal(
-      conditions,
-      (key) => this.liveOf(key),
-      (key) => this.#tombstoneOf(key),
+    return conditionsRefusal(conditions, (key) => this.liveOf(key), {
+      tombstoneOf: (key) => this.#tombstoneOf(key),
+      liveIn: (range) => this.ranges.liveIn(range),
+    });
+  }
+
+  /** Returns the effect of a command whose ranges this ballot cannot judge. */
+  putOff(conditions: readonly Condition[]): Effect | undefined {
+    if (this.#ranges === undefined) return undefined;
+    const ranges = conditions.filter((one) => one.kind === 'range');
+    return (
+      (this.#doubtful &&
+        this.refuseUnconfirmed(ranges.flatMap((one) => this.ranges.storedIn(one)))) ??
+      (ranges.every((one) => this.ranges.canJudge(one)) ? undefined : { kind: 'again' })
     );
   }
 
@@ -316,6 +355,7 @@ export class Draft {
     fromMs?: number,
   ): (FinalWrite & { readonly sum: bigint | undefined }) | KvError {
     const { key, originMs } = write;
+    const isAppend = write.kind === 'append' || undefined;
     if (write.kind === 'delete' || this.#hasPassed(write))
       return {
         key,
@@ -323,6 +363,7 @@ export class Draft {
         expiresAtMs: undefined,
         hasTtl: false,
         originMs,
+        isAppend,
         sum: undefined,
       };
     const expiresAtMs = this.#expiryOf(write, fromMs);
@@ -330,20 +371,31 @@ export class Draft {
     if (sum instanceof KvError) return sum;
     const hasTtl =
       fromMs !== undefined && this.#ttlOf(write) !== undefined && this.has('commitTtls');
-    const value = write.kind === 'put' ? write.value : utf8Encode(`${sum}`);
-    return { key, value, expiresAtMs, hasTtl, originMs, sum };
+    const value = write.kind === 'add' ? utf8Encode(`${sum}`) : write.value;
+    return { key, value, expiresAtMs, hasTtl, originMs, isAppend, sum };
   }
 
   apply(writes: readonly FinalWrite[], version: Version): void {
-    for (const { key, value, expiresAtMs, originMs } of writes) {
-      const tombstone = value === undefined;
-      this.#put(key, {
-        version: tombstone || originMs === undefined ? version : withOrigin(version, originMs),
-        tombstone,
-        expiresAtMs,
-        value: value ?? NO_VALUE,
-      });
-    }
+    for (const { key, record } of finalRecords(this.#basis.address, writes, version))
+      this.#keep(key, record);
+  }
+
+  /** Removes an intent, and stores what its outcome has for this partition. @throws KvError KV_CORRUPT */
+  resolve(intent: Intent, outcome: AttemptOutcome | undefined): void {
+    const { records, receipts } = changesOnResolve(this.#basis.address, intent, outcome);
+    this.lockTable.removeIntent(intent);
+    for (const receipt of receipts) this.store(receipt);
+    for (const { key, value } of records) this.#keep(key, decoded(this.#dataKey(key), value));
+  }
+
+  #takeRanges(scanned: ReadonlyMap<string, ScannedRange>): RangeDraft {
+    for (const { newest } of scanned.values()) if (newest) this.#requireDecisionOf(newest);
+    return new RangeDraft(scanned, {
+      written: this.#written,
+      liveOf: (key) => this.liveOf(key),
+      isLive: (record) => this.#isLive(record),
+      noteExpiry: (key, record, isInTheWay) => this.#noteExpiry(key, record, isInTheWay),
+    });
   }
 
   #learn(receipts: readonly Receipt[]): void {
@@ -364,9 +416,7 @@ export class Draft {
     let digest: Version | undefined;
     for (const copy of copies) {
       if (copy instanceof Uint8Array) {
-        const record = decodeRecord(dataKey, copy);
-        if (typeof record === 'string')
-          throw new KvError('KV_CORRUPT', 'a received record failed its checksum');
+        const record = decoded(dataKey, copy);
         if (isAbove(record.version, winner?.version)) winner = record;
       } else if (copy !== undefined) digest = higherOf(copy, digest);
     }
@@ -375,41 +425,50 @@ export class Draft {
     this.#records.set(byteText(key), winner);
     // Repair can deliver a record ahead of the rest of its decision, and a read must not show half
     // of a transaction.
-    this.#requireDecisionOf(winner.version);
+    if (!isSame(winner.version, this.#basis.quorumState.version))
+      this.#requireDecisionOf(winner.version);
     this.#noteExpiry(key, winner);
   }
 
   /**
    * Notes an expired value, which needs a decided tombstone before it is reported as missing.
-   * Otherwise a proposal in flight or a slower clock could see the value again.
+   * Otherwise a proposal in flight or a slower clock could see the value again. Returns whether this
+   * ballot writes that tombstone.
    */
-  #noteExpiry(key: Uint8Array, record: StoredRecord): void {
+  #noteExpiry(key: Uint8Array, record: RecordHead, isInTheWay = false): boolean {
     const { expiresAtMs, version } = record;
-    if (expiresAtMs === undefined || expiresAtMs <= this.#passedEverywhereMs()) return;
-    if (isDecidedExpiry(record) || effectiveView(record, this.nowMs()) === 'found') return;
+    if (expiresAtMs === undefined) return false;
+    if (!isInTheWay && expiresAtMs <= this.#passedEverywhereMs()) return false;
+    if (isDecidedExpiry(record) || effectiveView(record, this.nowMs()) === 'found') return false;
     if (this.#doubtful !== undefined && !record.tombstone) {
       this.#doubtful.add(byteText(key));
-      return;
+      return false;
     }
-    if (this.#lockTable?.delaysExpiry(key) === true) return;
+    if (this.#lockTable?.delaysExpiry(key) === true) return false;
     this.#expired.push({ key, expiresAtMs });
     this.#needsDecision = true;
     // The tombstone has the lowest writer, so it needs a later timestamp than the value.
     const highest = { ...highestOf(version.ms), logical: version.logical };
     this.#newest = higherOf(highest, this.#newest);
+    return true;
   }
 
   /** Requires a decision at or above `version`, unless the partition already has one. */
   #requireDecisionOf(version: Version): void {
-    if (!isAheadOfVotes(version, this.#basis.quorumState)) return;
+    const { place, watermarkMs } = this.#basis.quorumState;
+    if (!isAheadOfVotes(version, { version: place, watermarkMs })) return;
     this.#needsDecision = true;
     this.#newest = higherOf(version, this.#newest);
   }
 
   liveOf(key: Uint8Array): StoredRecord | undefined {
     const record = this.recordOf(key);
-    const atMs = record?.expiresAtMs === undefined ? 0 : this.#passedEverywhereMs();
-    return record && effectiveView(record, atMs) === 'found' ? record : undefined;
+    return record && this.#isLive(record) ? record : undefined;
+  }
+
+  #isLive(record: RecordHead): boolean {
+    const atMs = record.expiresAtMs === undefined ? 0 : this.#passedEverywhereMs();
+    return effectiveView(record, atMs) === 'found';
   }
 
   /** A time that every clock has passed: the purge watermark, less the lead of the hybrid clock. */
@@ -450,7 +509,7 @@ export class Draft {
 
   #write(write: Write, issued: Version): Effect {
     const effect = this.#runWrite(write, issued);
-    if (effect.kind !== 'blocked') this.#lockTable?.endTurn(write.turn);
+    if (!isPutOff(effect)) this.#lockTable?.endTurn(write.turn);
     return effect;
   }
 
@@ -458,28 +517,27 @@ export class Draft {
     const { id, writes } = write;
     const known = this.receiptOf(id, write);
     if (known !== undefined) return repeatOf(write, known);
-    const intent = this.#lockTable?.blockerOf({ reads: keysReadIn(write), writes, id });
+    const locks = this.#lockTable === undefined ? [] : locksOfCommand(write, issued);
+    const intent = this.#lockTable?.blockerOf(locks);
     if (intent !== undefined) return { kind: 'blocked', by: intent };
     const refusal =
       this.refuseTooOld(write.firstVersion) ??
-      (this.#doubtful && this.refuseUnconfirmed(keysReadIn(write), writes, id));
+      (this.#doubtful && this.refuseUnconfirmed(keysReadIn(write), writes, id)) ??
+      this.putOff(write.conditions);
     if (refusal !== undefined) return refusal;
     const version = isAddition(write) ? this.versionOfSum(write, issued) : issued;
     const sums: bigint[] = [];
     const finals = this.refusalBy(write.conditions) ?? this.#finalsOf(writes, sums);
     const isRefused = finals instanceof KvError;
     if (!isRefused) {
-      const reserved = this.#lockTable?.holderOf(
-        writes.map(({ key }) => key),
-        write.turn,
-      );
+      const reserved = this.#lockTable?.reservationOf(locks, write.turn);
       if (reserved !== undefined) return { kind: 'blocked', by: reserved };
       this.apply(finals, version);
     }
     const result = encodeResult(isRefused ? finals : sums);
     const receipt = this.receiptFor(write, { version, result, hasWrites: writes.length > 0 });
     if (receipt !== undefined) this.store(receipt);
-    if (isRefused) return { kind: 'refused', error: finals };
+    if (isRefused) return refusalOf(write, finals);
     const untilMs =
       receipt === undefined || cancellationIn(receipt) !== undefined ? 0 : receipt.untilMs;
     return { kind: 'written', version, sums: sumsAsGiven(write, sums), untilMs, isRepeat: false };
@@ -497,14 +555,17 @@ export class Draft {
   }
 
   #put(key: Uint8Array, content: RecordContent): void {
-    const record = makeRecord(this.#dataKey(key), content, transientBytes);
+    this.#keep(key, makeRecord(this.#dataKey(key), content, transientBytes));
+  }
+
+  #keep(key: Uint8Array, record: StoredRecord): void {
     const name = byteText(key);
     this.#records.set(name, record);
     this.#written.set(name, { key, value: record.encoded });
   }
 
   #hasPassed(write: TransactionWrite): boolean {
-    const expiresAtMs = write.kind === 'put' ? write.expiresAtMs : undefined;
+    const expiresAtMs = 'expiresAtMs' in write ? write.expiresAtMs : undefined;
     return typeof expiresAtMs === 'number' && expiresAtMs <= this.nowMs();
   }
 
@@ -512,7 +573,7 @@ export class Draft {
     write: Exclude<TransactionWrite, { kind: 'delete' }>,
     fromMs: number | undefined,
   ): number | undefined {
-    if (write.kind === 'put' && write.expiresAtMs !== undefined)
+    if (write.kind !== 'add' && write.expiresAtMs !== undefined)
       return write.expiresAtMs === 'never' ? undefined : write.expiresAtMs;
     const ttlMs = this.#ttlOf(write);
     if (ttlMs !== undefined) return expiryOf(ttlMs, fromMs ?? this.latestMs());
@@ -521,7 +582,7 @@ export class Draft {
 
   /** Returns the time to live that a write starts. A counter keeps its expiry by default. */
   #ttlOf(write: Exclude<TransactionWrite, { kind: 'delete' }>): number | undefined {
-    if (write.kind === 'put' && write.expiresAtMs !== undefined) return undefined;
+    if (write.kind !== 'add' && write.expiresAtMs !== undefined) return undefined;
     const hasCounter = write.kind === 'add' && this.liveOf(write.key) !== undefined;
     return write.ttlMs ?? (hasCounter ? undefined : this.#basis.defaultTtlMs);
   }
@@ -530,6 +591,13 @@ export class Draft {
     const { namespace, token } = this.#basis.address;
     return encodeDataKey({ namespace, token, key });
   }
+}
+
+/** @throws KvError KV_CORRUPT */
+function decoded(dataKey: Uint8Array, bytes: Uint8Array): StoredRecord {
+  const record = decodeRecord(dataKey, bytes);
+  if (typeof record !== 'string') return record;
+  throw new KvError('KV_CORRUPT', 'a received record failed its checksum');
 }
 
 function unconfirmed(what: string): Effect {

@@ -1,10 +1,15 @@
-import { expected, type KvError } from '../../../core/errors.js';
+import { expected, KvError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
-import { higherOf, isAbove, isSame, proposalToFinish } from '../../../core/serial/paxos-rules.js';
-import { isSameIntent, type Intent } from '../../../core/serial/lock-table.js';
+import {
+  higherOf,
+  isAbove,
+  isSame,
+  placeOf,
+  proposalToFinish,
+} from '../../../core/serial/paxos-rules.js';
+import { decodeLockTable, isSameIntent, type Intent } from '../../../core/serial/lock-table.js';
 import type { OfferBasis } from '../../../core/serial/serial-messages.js';
 import type { PartitionAddress } from '../../../core/serial/state-format.js';
-import { transactionBytes } from '../../../core/transaction.js';
 import { withOrigin } from '../../../core/version/origin.js';
 import type { Version } from '../../../core/version/version.js';
 import { pause } from '../../../env/pause.js';
@@ -18,16 +23,18 @@ import {
   keysOf,
   mayBeOffered,
   operationOf,
-  rangeOf,
+  sizeOf,
   useOfBatch,
   type CompletedCommand,
   type QueuedCommand,
   type Submission,
 } from './batch.js';
-import { idsOf, keysUsedBy, partOf, stepOf, transactionIn, type Effect } from './commands.js';
+import { idsOf, isPutOff, partOf, stepOf, type Effect } from './commands.js';
 import { Draft, type DraftBasis } from './draft.js';
-import { oldestFirst, Parking } from '../transactions/parking.js';
+import { stepDeadlineMs } from '../transactions/attempt.js';
+import { inLineOrder, Line } from '../transactions/line.js';
 import type { Resolver } from '../transactions/resolver.js';
+import { rangesReadBy } from './range-draft.js';
 import { blockedOf, failureOf, isRefusedByAll, timeoutOf, withOutcome } from './round-failure.js';
 import { Round, type ProposerParts } from './round.js';
 import { SERIAL_LIMITS } from '../serial-limits.js';
@@ -60,8 +67,8 @@ export class Proposer {
   /** In arrival order. Bounded by the node's budget for client requests. */
   readonly #waiting = new Set<QueuedCommand>();
   readonly #resolver: Resolver;
-  #parking: Parking<QueuedCommand> | undefined;
-  /** Set while every waiting command is parked. */
+  #line: Line | undefined;
+  /** Set while every waiting command sleeps in the line. */
   #wake: (() => void) | undefined;
   #round: Round | undefined;
   /** Consecutive ballots lost to rivals. */
@@ -76,16 +83,18 @@ export class Proposer {
 
   add(submission: Submission): void {
     const { clock, timers, hlc } = this.#parts.context;
-    const step = stepOf(submission.command);
+    const { command } = submission;
+    const step = stepOf(command);
+    const isCommit =
+      step !== undefined || (command.kind === 'write' && command.isOptimistic === true);
     if (step !== undefined && 'above' in step) hlc.observe(step.above);
     const onTimer = (): void => {
       const operation = operationOf(waiting);
-      this.#fail(
-        waiting,
-        this.#parking?.has(waiting) === true
-          ? blockedOf(step === undefined ? operation : 'step')
-          : timeoutOf(operation, this.#round),
-      );
+      if (this.#line?.isAsleep(waiting) === true)
+        this.#fail(waiting, blockedOf(isCommit ? 'commit' : operation));
+      else if (clock.monotonicMs() < submission.deadlineMs)
+        timers.set(waiting.timer, submission.deadlineMs);
+      else this.#fail(waiting, timeoutOf(operation, this.#round));
     };
     const waiting: QueuedCommand = {
       submission,
@@ -94,7 +103,7 @@ export class Proposer {
       mayApply: false,
       proposed: NO_VERSIONS,
       // A ballot reads one range.
-      runsAlone: submission.command.kind === 'scan',
+      runsAlone: command.kind === 'scan',
       needsQuorum: false,
       blocker: undefined,
       promised: undefined,
@@ -104,25 +113,36 @@ export class Proposer {
     };
     if (this.#waiting.size > 0) this.#parts.meter.add('contended');
     this.#waiting.add(waiting);
+    this.#line?.noteArrival(waiting);
     timers.set(waiting.timer, submission.deadlineMs);
     this.#wake?.();
   }
 
-  /** Frees the parked commands whose intents are missing from a newer lock table. */
+  /** Wakes the commands whose intents are missing from a newer lock table. */
   noteLockTable(lockTable: Uint8Array | undefined): void {
-    this.#parking?.freeBy(lockTable);
+    this.#line?.noteLockTable(lockTable);
+  }
+
+  /** Returns the key for which each sleeping command waits. */
+  awaitedKeys(): readonly Uint8Array[] {
+    return this.#line?.awaitedKeys() ?? [];
+  }
+
+  get namespace(): number {
+    return this.#address.namespace;
   }
 
   /** Works until no command is waiting, then calls `onIdle` without an await in between. */
   async run(onIdle: () => void): Promise<void> {
     while (this.#waiting.size > 0) {
-      const batch = this.#nextBatch();
+      let batch: readonly QueuedCommand[] = [];
       try {
+        batch = this.#nextBatch();
         if (batch.length > 0) await this.#runRound(batch);
-        else if (this.#waiting.size > 0 && this.#isAllParked())
+        else if (this.#waiting.size > 0 && this.#isAllAsleep())
           await new Promise<void>((resolve) => (this.#wake = resolve));
       } catch (error) {
-        await this.#retryOrFail(batch, expected(error));
+        await this.#retryOrFail(batch.length > 0 ? batch : [...this.#waiting], expected(error));
       }
     }
     onIdle();
@@ -133,12 +153,14 @@ export class Proposer {
     for (const waiting of this.#waiting) this.#fail(waiting, error);
   }
 
-  #isAllParked(): boolean {
-    for (const waiting of this.#waiting) if (this.#parking?.has(waiting) !== true) return false;
-    return true;
+  #isAllAsleep(): boolean {
+    const line = this.#line;
+    return line?.isStale === false && this.#waiting.values().every((one) => line.isAsleep(one));
   }
 
+  /** @throws KvError if the namespace is gone */
   #nextBatch(): readonly QueuedCommand[] {
+    this.#line?.advance(this.#waiting);
     const batch: QueuedCommand[] = [];
     const nowMs = this.#parts.context.clock.monotonicMs();
     let keys = 0;
@@ -149,21 +171,18 @@ export class Proposer {
         waiting.timer.owner.onTimer();
         continue;
       }
-      if (this.#parking?.has(waiting) === true) continue;
+      if (this.#line?.isAsleep(waiting) === true) continue;
       // The voters of a fallback may not form an intact quorum, so they must not serve clients.
       const isFallback = fallbackOf(waiting) !== undefined;
       if (isFallback && batch.length > 0) break;
       batch.push(waiting);
       if (waiting.runsAlone || isFallback || this.#waiting.size === 1) break;
-      const transaction = transactionIn(command);
-      keys +=
-        command.kind === 'write'
-          ? command.conditions.length + command.writes.length
-          : Math.max(1, keysUsedBy(command).length);
-      bytes += transaction === undefined ? 0 : transactionBytes(transaction);
+      const size = sizeOf(command);
+      keys += size.keys;
+      bytes += size.bytes;
       if (keys >= SERIAL_LIMITS.batchKeys || bytes >= SERIAL_LIMITS.batchBytes) break;
     }
-    return this.#parking === undefined ? batch : oldestFirst(batch);
+    return this.#line === undefined ? batch : inLineOrder(batch);
   }
 
   async #runRound(batch: readonly QueuedCommand[]): Promise<void> {
@@ -177,7 +196,7 @@ export class Proposer {
       if (submission.trace !== undefined) traces.push(submission.trace);
       if (submission.command.kind === 'write') ids.push(submission.command.id);
       if (submission.command.kind !== 'step') continue;
-      ids.push(...idsOf(submission.command.step));
+      ids.push(...idsOf(submission.command));
       hasSteps = true;
     }
     // The first write opens the cluster. After that, a joining node must receive data first.
@@ -188,6 +207,7 @@ export class Proposer {
       operation: operationOf(batch[0]!),
       fallback: fallbackOf(batch[0]!),
       use: hasSteps ? useOfBatch(batch) : undefined,
+      ranges: rangesReadBy(batch, this.#address),
       deadlineMs,
       traces,
     });
@@ -212,7 +232,7 @@ export class Proposer {
   /** Serves reads in one round trip if the partition is at rest. Returns whether a quorum replied. */
   async #inspect(round: Round, batch: readonly QueuedCommand[]): Promise<boolean> {
     this.#round = round;
-    const basis = await round.inspect(keysOf(batch), rangeOf(batch));
+    const basis = await round.inspect(keysOf(batch));
     if (basis === undefined) return false;
     const { isDecided, isAgreed } = basis.quorumState;
     const draft = isDecided && isAgreed ? new Draft(basis) : undefined;
@@ -241,8 +261,7 @@ export class Proposer {
     const use = useOfBatch(batch);
     const onlyDeletes = ids.length > 0 && use !== 'write';
     const keys = keysOf(batch);
-    const range = rangeOf(batch);
-    const prepare = { kind: 'prepare', ballot, keys, ids, onlyDeletes, range } as const;
+    const prepare = { kind: 'prepare', ballot, keys, ids, onlyDeletes } as const;
     const basis = await round.prepare(prepare, use !== undefined && batch.every(mayBeOffered));
     if (basis === undefined) return false;
     if (round.isAlone) for (const waiting of batch) waiting.needsQuorum = true;
@@ -268,13 +287,13 @@ export class Proposer {
    * Every earlier proposal has a lower ballot, so that decision has the effect of the settle's own.
    */
   #completeSettles(round: Round, basis: DraftBasis, batch: readonly QueuedCommand[]): void {
-    const { isDecided, version } = basis.quorumState;
+    const { isDecided, proposal } = basis.quorumState;
     for (const waiting of batch) {
       const { promised } = waiting;
       if (promised === undefined) continue;
       const decided = [
-        isDecided ? version : undefined,
-        ...basis.states.map((one) => one?.head?.version),
+        isDecided ? proposal?.version : undefined,
+        ...basis.states.map((one) => one?.head && placeOf(one.head)),
       ];
       if (decided.some((one) => one !== undefined && !isAbove(promised, one)))
         this.#complete(waiting, { kind: 'settled' }, round);
@@ -308,6 +327,7 @@ export class Proposer {
     const nowMs = this.#parts.context.clock.monotonicMs();
     for (const { submission, timer } of batch)
       if (submission.deadlineMs <= nowMs) timer.owner.onTimer();
+    this.#gather(batch, basis.quorumState.lockTable);
     // A command that timed out during the prepare was reported as not applied, so it must not run.
     const live = batch.filter((waiting) => this.#waiting.has(waiting));
     const shrinking = live.find(({ fullDisk }) => fullDisk !== undefined);
@@ -322,7 +342,7 @@ export class Proposer {
       // Waiting is harmless. If this replica shows the same intent again, it may be stale.
       for (const [at, effect] of effects.entries())
         if (effect.kind === 'blocked' && !isSameIntent(effect.by, live[at]!.blocker))
-          this.#park(live[at]!, effect.by);
+          this.#park(live[at]!, effect.by, round);
       return true;
     }
     const lockTable = draft.encodedLockTable();
@@ -330,7 +350,7 @@ export class Proposer {
       const { ballot, keys, ids, onlyDeletes } = prepare;
       const fresh = live.filter(
         ({ mayApply, submission }, at) =>
-          !mayApply && submission.command.kind === 'write' && effects[at]!.kind !== 'blocked',
+          !mayApply && submission.command.kind === 'write' && !isPutOff(effects[at]!),
       );
       for (const waiting of fresh) waiting.mayApply = true;
       for (const { submission } of live) submission.onSent?.();
@@ -361,36 +381,67 @@ export class Proposer {
     return true;
   }
 
-  #runEach(draft: Draft, live: readonly QueuedCommand[], versions: readonly Version[]): Effect[] {
+  #runEach(
+    draft: Draft,
+    live: readonly QueuedCommand[],
+    versions: readonly Version[],
+  ): readonly Effect[] {
+    let steps: StepDraft | undefined;
     let blocked: Map<QueuedCommand, Intent> | undefined;
-    return live.map((waiting, at) => {
+    const run = (waiting: QueuedCommand, version: Version): Effect => {
       const { command } = waiting.submission;
+      if (command.kind === 'step') {
+        const setting = { loans: command.loans, behind: this.#line?.behindOf(waiting, blocked) };
+        return (steps ??= new StepDraft(draft)).run(command.step, version, setting);
+      }
       const isRetry = waiting.mayApply && command.kind === 'write';
-      const effect =
-        command.kind === 'step'
-          ? new StepDraft(draft).run(command.step, versions[at]!, () =>
-              this.#parking?.ahead(waiting, blocked),
-            )
-          : draft.run(isRetry ? { ...command, isRetry } : command, versions[at]!);
+      return draft.run(isRetry ? { ...command, isRetry } : command, version);
+    };
+    const effects = live.map((waiting, at) => {
+      const effect = run(waiting, versions[at]!);
       if (effect.kind === 'blocked') (blocked ??= new Map()).set(waiting, effect.by);
       return effect;
     });
+    return steps?.endLoans(effects, versions[versions.length - 1]!) ?? effects;
+  }
+
+  /** An intent that shares its lock meets no blocker. But only the first owner knows whom it would overtake. */
+  #gather(batch: readonly QueuedCommand[], lockTable: Uint8Array | undefined): void {
+    if (decodeLockTable(lockTable).intents.length === 0) return;
+    for (const waiting of batch) {
+      if (stepOf(waiting.submission.command)?.kind !== 'intend' || !this.#waiting.has(waiting))
+        continue;
+      this.#parts.contended.add(this.#address);
+      this.#yield(waiting);
+    }
   }
 
   /** Waiters gather in the first owner's queue, where they are served in order. */
-  #park(waiting: QueuedCommand, intent: Intent): void {
+  #park(waiting: QueuedCommand, intent: Intent, round: Round): void {
     if (!this.#waiting.has(waiting)) return;
     if (waiting.blocker === undefined) this.#parts.counters.blocked.inc();
     waiting.blocker = intent;
     this.#parts.contended.add(this.#address);
     if (this.#yield(waiting)) return;
-    this.#parking ??= new Parking(this.#address, this.#resolver, (freed, error) => {
-      if (error !== undefined) this.#fail(freed, error);
-      freed.needsQuorum = false;
-      freed.inspections = 0;
-      this.#wake?.();
-    });
-    this.#parking.add(waiting, intent);
+    const { timers, clock } = this.#parts.context;
+    // Its caller must hear in time that it was not applied.
+    if (waiting.submission.command.kind === 'write')
+      timers.set(waiting.timer, stepDeadlineMs(waiting.submission, clock.monotonicMs()));
+    waiting.needsQuorum = false;
+    waiting.inspections = 0;
+    this.#line ??= new Line(
+      {
+        context: this.#parts.context,
+        resolver: this.#resolver,
+        wake: () => this.#wake?.(),
+        end: (ended, result) => {
+          if (result instanceof KvError) this.#fail(ended, result);
+          else this.#end(ended, { effect: { kind: 'stepped', result }, round });
+        },
+      },
+      this.#address,
+    );
+    this.#line.block(waiting, intent);
   }
 
   /** Prepares for the next ballot after one without a quorum. @throws KvError if replicas failed */
@@ -480,7 +531,8 @@ export class Proposer {
   }
 
   #complete(waiting: QueuedCommand, effect: Effect, round: Round): void {
-    if (effect.kind === 'blocked') this.#park(waiting, effect.by);
+    if (effect.kind === 'again') return;
+    if (effect.kind === 'blocked') this.#park(waiting, effect.by, round);
     // A refusal for an old id or an unconfirmed clock does not show whether an earlier ballot applies
     // this command, so `#fail` adds the outcome.
     else if (
@@ -526,7 +578,7 @@ export class Proposer {
   #remove(waiting: QueuedCommand): boolean {
     if (!this.#waiting.delete(waiting)) return false;
     this.#parts.context.timers.cancel(waiting.timer);
-    this.#parking?.delete(waiting);
+    this.#line?.leave(waiting);
     this.#wake?.();
     return true;
   }

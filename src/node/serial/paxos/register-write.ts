@@ -65,7 +65,7 @@ export class RegisterWrite implements SystemWrite {
   commit(vote: Vote, proposal: Proposal, { isFollowed = false }): void {
     const { address, head, open, openRecords } = this.#register;
     const { receipts, lockTable } = proposal;
-    const known = proposal === open?.proposal ? openRecords : undefined;
+    const known = proposal.records === open?.proposal.records ? openRecords : undefined;
     const records = known ?? verifyRecords(address, proposal.records);
     this.records = this.records === undefined ? records : [...this.records, ...records];
     this.#isRewritten ||=

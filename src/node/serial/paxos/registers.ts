@@ -1,5 +1,5 @@
 import { KvError } from '../../../core/errors.js';
-import { ballotAt, higherOf, isAbove } from '../../../core/serial/paxos-rules.js';
+import { ballotAt, higherOf, isAbove, isSame } from '../../../core/serial/paxos-rules.js';
 import {
   proposalBytes,
   type AcceptorState,
@@ -125,18 +125,16 @@ export class Registers {
   #evicted = ballotAt(0);
   #evictAt: number = SERIAL_LIMITS.registers;
   #openBytes = 0;
+  /** The registers whose head has a lock table. */
   readonly #pending = new Set<Register>();
   #lockTableBytes = 0;
   /** Called after a change of a register whose last vote had a lock table. */
   onLockTable: ((register: Register) => void) | undefined;
 
+  /** Counts the changes that may have dropped a decided write without committing it. See SNAPSHOTS.md. */
+  skips = 0;
   /** Called after every change of a register. */
   readonly watchers = new Set<(register: Register) => void>();
-
-  /** The registers whose head has a lock table. */
-  get pending(): ReadonlySet<Register> {
-    return this.#pending;
-  }
 
   get lockTableBytes(): number {
     return this.#lockTableBytes;
@@ -190,6 +188,9 @@ export class Registers {
   update(register: Register, { head, open, lockTable }: RegisterState, nowMs: number): void {
     if (register.isDropped) return;
     const hadLockTable = register.lastLockTable !== undefined;
+    const before = register.open?.proposal.version;
+    const isDropped = before !== undefined && !isSame(before, head?.version);
+    if (isDropped || (hadLockTable && before === undefined)) this.skips += 1;
     this.setLockTable(register, lockTable);
     this.#openBytes += proposalBytes(open?.proposal) - proposalBytes(register.open?.proposal);
     if (open?.proposal !== register.open?.proposal) register.openRecords = undefined;

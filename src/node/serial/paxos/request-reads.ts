@@ -64,7 +64,10 @@ export function readForRequest(
   const copies: PartitionState['copies'][number][] = [];
   const receipts: Receipt[] = [];
   let page: PartitionPage | undefined;
-  if (keys.length > 0) reads.push(readCopies(state, { address, keys, wantsValues }, copies));
+  // Most requests read one key, and need none of the promises that several do.
+  if (keys.length === 1)
+    reads.push(state.copyOf(address, keys[0]!, wantsValues).then((copy) => copies.push(copy)));
+  else if (keys.length > 0) reads.push(readCopies(state, { address, keys, wantsValues }, copies));
   for (const id of ids.length > 0 && filter.mayHaveLostIds ? [LOST_IDS, ...ids] : ids) {
     const key = stateKey(STATE_KIND.receipt, address, id);
     const found = whenReady(state.get(key), (value) => {
@@ -77,6 +80,7 @@ export function readForRequest(
     reads.push(parts.readRange(address, range).then((read) => (page = read)));
   const waiting = reads.filter((read) => read instanceof Promise);
   if (waiting.length === 0) return { copies, receipts, page };
+  if (waiting.length === 1) return waiting[0]!.then(() => ({ copies, receipts, page }));
   // Wait even after a failure: a load that outlived the mutex could overwrite a newer head.
   return Promise.allSettled(waiting).then((results) => {
     for (const read of results) if (read.status === 'rejected') throw read.reason;

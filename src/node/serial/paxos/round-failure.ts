@@ -52,10 +52,10 @@ export function timeoutOf(operation: OperationKind, round: Round | undefined): K
 }
 
 /** The error for a command whose deadline passed while it waited for an intent. */
-export function blockedOf(operation: OperationKind | 'step'): KvError {
+export function blockedOf(operation: OperationKind | 'commit'): KvError {
   const message = 'other transactions held its keys until it timed out';
-  const options = { reason: 'contention', hints: ['kv status'] } as const;
-  if (operation === 'step') return new KvError('KV_CONTENDED', `contended: ${message}`, options);
+  const options = { reason: 'contention', hints: ['kv hot'] } as const;
+  if (operation === 'commit') return new KvError('KV_CONTENDED', `contended: ${message}`, options);
   const code = operation === 'read' ? 'KV_READ_TIMEOUT' : 'KV_WRITE_TIMEOUT';
   return new KvError(code, `${operation} timeout: ${message}`, options);
 }

@@ -4,8 +4,10 @@ import type { DataReply } from '../../../core/messages.js';
 import type { NodeId } from '../../../core/metadata/cluster-metadata.js';
 import { isDeclaredDead } from '../../../core/rebalance/forgotten.js';
 import { cutOffsBelow } from '../../../core/repair/cut-offs.js';
+import { SCAN_LIMITS } from '../../../core/scan/scan-limits.js';
 import {
-  proposalBytes,
+  type Amendment,
+  type KeyValue,
   type OfferBasis,
   type OpenProposal,
   type PartitionRequest,
@@ -18,6 +20,7 @@ import type { PartitionAddress } from '../../../core/serial/state-format.js';
 import { DEFAULT_SETTINGS } from '../../../core/settings.js';
 import { versionOfRecord } from '../../../core/version/record-codec.js';
 import type { Version } from '../../../core/version/version.js';
+import { within } from '../../../env/within.js';
 import { assert } from '../../../stdx/assert.js';
 
 import {
@@ -28,39 +31,36 @@ import {
   lastVoteOf,
   openWith,
   quorumStateOf,
+  voteToCatchUp,
   type QuorumState,
 } from '../../../core/serial/paxos-rules.js';
 import type { DurableHlc } from '../../../store/api/access.js';
 import { findUnavailable, unavailable, type OperationKind } from '../../routing/explain.js';
 import type { OnWriteReply } from '../../routing/forwarded-write.js';
 import {
+  hasFeature,
   noteWithPath,
   observeReply,
   type OperationContext,
 } from '../../routing/operation-context.js';
 import type { TraceRecorder } from '../../routing/trace-recorder.js';
 import type { WriteFanout } from '../../routing/write-fanout.js';
-import type { ContextParts, HintSink } from '../../services.js';
+import type { ContextParts } from '../../services.js';
+import { isAmendable, voteFor } from './amendment.js';
 import type { Fallback } from './commands.js';
-import type { CommitLists, CommitOutcome } from './commit-lists.js';
-import type { CommitQueue } from './commit-queue.js';
+import { queueCommits, storeHints, type CommitParts } from './commits.js';
 import type { ContendedPartitions } from '../contended-partitions.js';
 import type { Draft, DraftBasis } from './draft.js';
 import type { FailedOwners } from '../failed-owners.js';
 import { Poll, type BallotVoters, type PollTask } from './poll.js';
+import { gatherRange, type RangeSources } from './range-read.js';
 import type { SerialMetrics } from '../serial-metrics.js';
 import { surviving, unanimous, votersOf, type Voters } from './voters.js';
 
 /** The dependencies shared by all proposers of a node. */
-export interface ProposerParts extends ContextParts<'random' | 'meter' | 'peers'> {
-  readonly context: OperationContext;
+export interface ProposerParts extends ContextParts<'random' | 'meter' | 'peers'>, CommitParts {
   readonly hlc: Pick<DurableHlc, 'issueMany' | 'isCeilingLate'>;
-  readonly hints: HintSink;
   readonly counters: SerialMetrics;
-  readonly commits: CommitQueue;
-  readonly commitLists: CommitLists;
-  /** For decisions with a lock table. Their next step commits them, so no offer takes these along. */
-  readonly lateCommitLists: CommitLists;
   readonly contended: ContendedPartitions;
   readonly failedOwners: FailedOwners;
   /** Records the durable sequence of a peer's store. */
@@ -71,9 +71,11 @@ export interface ProposerParts extends ContextParts<'random' | 'meter' | 'peers'
 export interface RoundTask {
   readonly address: PartitionAddress;
   readonly operation: OperationKind;
-  readonly fallback: Fallback | undefined;
+  readonly fallback?: Fallback | undefined;
   /** Set if the batch has steps of transactions across partitions. */
-  readonly use: BallotUse | undefined;
+  readonly use?: BallotUse | undefined;
+  /** The ranges of keys that the batch reads, if any, by their names. */
+  readonly ranges?: ReadonlyMap<string, PartitionRange> | undefined;
   readonly deadlineMs: number;
   readonly traces: readonly TraceRecorder[];
 }
@@ -91,6 +93,8 @@ export class Round implements BallotVoters {
   #poll: Poll | undefined;
   #states: DraftBasis['states'] = [];
   #isAlone = false;
+  /** The decision of an offer whose amendment is expected. */
+  #amendable: Version | undefined;
   /** Runs when this node's replica has answered the Paxos request `decide`. */
   #afterOwnVote: (() => void) | undefined;
   #predecessor: Promise<Proposal | undefined> | undefined;
@@ -146,11 +150,10 @@ export class Round implements BallotVoters {
   }
 
   /** Reads a quorum without a promise. Returns undefined if no quorum replies. */
-  async inspect(
-    keys: readonly Uint8Array[],
-    range?: PartitionRange,
-  ): Promise<DraftBasis | undefined> {
+  async inspect(keys: readonly Uint8Array[]): Promise<DraftBasis | undefined> {
     const { order, voters } = this;
+    const { ranges } = this.#task;
+    const range = this.#firstRange();
     const hasQuorum = await this.#read(keys, {
       send: (replica, done) => {
         // The nearest replica sends values. So does a spare, because the nearest may have failed.
@@ -164,7 +167,9 @@ export class Round implements BallotVoters {
         return isDecided && isAgreed;
       },
     });
-    return hasQuorum ? this.#basisOf(keys, range) : undefined;
+    if (!hasQuorum) return undefined;
+    const basis = this.#basisOf(keys);
+    return ranges && basis.quorumState.isAgreed ? await this.#withRanges(basis, ranges) : basis;
   }
 
   /** Whether only this node's replica has promised. Nothing that it showed holds until an offer is decided. */
@@ -181,14 +186,19 @@ export class Round implements BallotVoters {
     mayOffer = false,
   ): Promise<DraftBasis | undefined> {
     this.#parts.counters.ballots.inc();
+    const { ranges } = this.#task;
+    const prepare = ranges ? { ...request, range: this.#firstRange() } : request;
     const hasQuorum = await this.#read(request.keys, {
-      triesAlone: mayOffer && this.suitsOffer(),
+      // A peer could not confirm that it knows no further key in a range.
+      triesAlone: mayOffer && ranges === undefined && this.suitsOffer(),
       send: (replica, done) => {
-        this.#send(replica, request, done);
+        this.#send(replica, prepare, done);
       },
     });
     this.#isAlone = hasQuorum && this.poll.isAlone;
-    return hasQuorum ? this.#basisOf(request.keys, request.range) : undefined;
+    if (!hasQuorum) return undefined;
+    const basis = this.#basisOf(request.keys);
+    return ranges ? await this.#withRanges(basis, ranges) : basis;
   }
 
   /**
@@ -228,9 +238,11 @@ export class Round implements BallotVoters {
     const ballot = proposal.version;
     const basis = { vote, isCommitted: vote === state.head, watermarkMs, ...read };
     const offer = { kind: 'offer', ballot, proposal, basis } as const;
+    // An amendment commits the proposal, so all replicas only accept it, and get no commit.
+    const staysOpen = this.suitsAmendment(proposal);
     const send: PollTask['send'] = (replica, done) => {
       if (replica === own)
-        this.#send(own, { kind: 'decide', ballot, proposal }, (reply) => {
+        this.#send(own, { kind: staysOpen ? 'accept' : 'decide', ballot, proposal }, (reply) => {
           done(reply);
           this.#afterOwnVote?.();
         });
@@ -243,9 +255,57 @@ export class Round implements BallotVoters {
     const isDecided = await this.#sendTogether(() =>
       this.#run({ wanted: 'accepted', send, last: own }),
     );
-    if (isDecided) this.#commit(offer);
-    else counters.declined.inc();
+    if (!isDecided) counters.declined.inc();
+    else if (staysOpen) this.#amendable = ballot;
+    else this.#commit(offer);
     return isDecided;
+  }
+
+  /** Whether the round has decided this version, and expects its amendment. */
+  mayAmend(version: Version): boolean {
+    return isSame(this.#amendable, version);
+  }
+
+  /** An amendment is likely to fail if others compete for the partition. */
+  suitsAmendment(proposal: Proposal): boolean {
+    return (
+      proposal.lockTable !== undefined &&
+      isAmendable(proposal) &&
+      this.voters.plan.replicas.length === this.order.length &&
+      !this.#parts.contended.has(this.#task.address) &&
+      hasFeature(this.context, 'amendments')
+    );
+  }
+
+  /** Asks all voters for an amendment, and returns whether a quorum voted. The others then get its commit. */
+  async amend(amendment: Amendment): Promise<boolean> {
+    const { plan } = this.voters;
+    if (plan.move !== undefined || this.order.length < plan.replicas.length) return false;
+    const request = { kind: 'amend', ...amendment } as const;
+    const send: PollTask['send'] = (replica, done) => {
+      this.#send(replica, request, (reply) => {
+        done(reply);
+        if (kindOf(reply) !== 'accepted')
+          queueMicrotask(() => void this.#commitAmendment(replica, amendment, deciding));
+      });
+    };
+    const deciding = this.#run({ wanted: 'accepted', send });
+    return await deciding;
+  }
+
+  /** Brings a decided amendment to a replica that did not vote for it, or else stores hints. */
+  async #commitAmendment(
+    replica: number,
+    amendment: Amendment,
+    deciding: Promise<boolean>,
+  ): Promise<void> {
+    const vote = voteFor(amendment);
+    const proposal = (await deciding) ? await this.#fetch(vote.version, replica) : undefined;
+    if (proposal === undefined) return;
+    const reply = await this.#call(replica, { kind: 'commit', proposal, isNeeded: false, ...vote });
+    const { nodeId } = this.voters.plan.replicas[replica]!;
+    if (kindOf(reply) !== 'done')
+      storeHints(this.#parts, { address: this.#task.address, targets: [nodeId] }, proposal);
   }
 
   /** Proposes to all voters and returns whether a quorum accepted. Commits follow in the background. */
@@ -294,37 +354,30 @@ export class Round implements BallotVoters {
 
   /** Sends the newest records to the replicas that promised with older ones. Failures are harmless. */
   repair({ keys, states, quorumState }: DraftBasis, draft: Draft): void {
-    const { epoch, namespace, replicas } = this.voters.plan;
     // The commit of an open proposal is on its way, and probably explains the difference.
     if (quorumState.proposal !== undefined) return;
     const fanout = this.context.fanouts.begin();
     for (const [at, key] of keys.entries()) {
       const record = draft.recordOf(key);
       if (record === undefined) continue;
-      const request = {
-        kind: 'write',
-        epoch,
-        namespace,
-        key,
-        record: record.encoded,
-        repair: false,
-        background: true,
-      } as const;
       for (const [replica, state] of states.entries()) {
         const copy = state?.copies[at];
         const version = copy instanceof Uint8Array ? versionOfRecord(copy) : copy;
-        if (state === undefined || !isAbove(record.version, version)) continue;
-        this.context.metrics.readRepairs.inc();
-        fanout.send(
-          replicas[replica]!.nodeId,
-          { request, remainingMs: LIMITS.requestMs },
-          (reply) => {
-            observeReply(this.context, reply);
-          },
-        );
+        if (state !== undefined && isAbove(record.version, version))
+          this.#sendRecord(fanout, replica, { key, value: record.encoded });
       }
     }
     fanout.flush();
+  }
+
+  #sendRecord(fanout: WriteFanout, replica: number, { key, value: record }: KeyValue): void {
+    const { epoch, namespace, replicas } = this.voters.plan;
+    const write = { epoch, namespace, key, record, repair: false, background: true };
+    const request = { kind: 'write', ...write } as const;
+    this.context.metrics.readRepairs.inc();
+    fanout.send(replicas[replica]!.nodeId, { request, remainingMs: LIMITS.requestMs }, (reply) => {
+      observeReply(this.context, reply);
+    });
   }
 
   #read(keys: readonly Uint8Array[], task: Omit<PollTask, 'wanted'>): Promise<boolean> {
@@ -338,7 +391,43 @@ export class Round implements BallotVoters {
     return this.#poll.run();
   }
 
-  #basisOf(keys: readonly Uint8Array[], range: PartitionRange | undefined): DraftBasis {
+  /** The range whose first page comes with the votes. */
+  #firstRange(): PartitionRange | undefined {
+    return this.#task.ranges?.values().next().value;
+  }
+
+  async #withRanges(
+    basis: DraftBasis,
+    ranges: ReadonlyMap<string, PartitionRange>,
+  ): Promise<DraftBasis> {
+    if (!basis.quorumState.isDecided) return basis;
+    const sources = this.#sourcesOf(basis);
+    const pages = basis.states.map((state) => state?.page);
+    const reading = [...ranges].map(
+      async ([name, range], at) =>
+        [name, await gatherRange(sources, range, at === 0 ? pages : [])] as const,
+    );
+    return { ...basis, scanned: new Map(await Promise.all(reading)) };
+  }
+
+  #sourcesOf(basis: DraftBasis): RangeSources {
+    const { clock } = this.context;
+    const leftMs = (): number => this.deadlineMs - clock.monotonicMs();
+    // The partition's other commands wait meanwhile.
+    const spareMs = leftMs() - Math.min(leftMs() / 2, SCAN_LIMITS.requestMs);
+    const ask: RangeSources['ask'] = async (replica, range) => {
+      const request = { kind: 'inspect', keys: [], wantsValues: false, range } as const;
+      // The rest of the time is for another quorum.
+      const reply = await within(clock, leftMs() / 3, this.#call(replica, request));
+      return reply?.kind === 'serial' && reply.body.kind === 'state' ? reply.body.page : undefined;
+    };
+    const repair: RangeSources['repair'] = (replica, records) => {
+      for (const record of records) this.#sendRecord(this.context.fanouts.direct, replica, record);
+    };
+    return { ...basis, ask, repair, hasTime: () => leftMs() > spareMs };
+  }
+
+  #basisOf(keys: readonly Uint8Array[]): DraftBasis {
     const states = statesOf(this.poll);
     const quorumState = this.#isAlone
       ? presumedStateOf(states[this.order[0]!]!)
@@ -355,7 +444,6 @@ export class Round implements BallotVoters {
       defaultTtlMs: this.voters.namespace.defaultTtlMs,
       purged: cutOffsBelow(settings, this.voters.namespace, { watermarkMs, nowMs }),
       keys,
-      range,
       states,
       quorumState,
       nowMs,
@@ -365,106 +453,34 @@ export class Round implements BallotVoters {
 
   /** Commits the preceding decision on a replica that missed it, if any voter can supply it. */
   async #catchUp(replica: number, version: Version): Promise<void> {
-    const proposal = await (this.#predecessor ??= this.#fetch(version));
-    if (proposal !== undefined)
-      await this.#call(replica, {
-        kind: 'commit',
-        ballot: version,
-        version,
-        proposal,
-        isNeeded: true,
-      });
+    const vote = voteToCatchUp(this.#states, version);
+    const proposal = await (this.#predecessor ??= this.#fetch(vote.version));
+    if (proposal === undefined) return;
+    await this.#call(replica, { kind: 'commit', proposal, isNeeded: true, ...vote });
   }
 
-  async #fetch(version: Version): Promise<Proposal | undefined> {
+  async #fetch(version: Version, lacking?: number): Promise<Proposal | undefined> {
     const open = openWith(this.#states, version);
     if (open !== undefined) return open.proposal;
     const holds = (replica: number): number =>
       Number(isSame(this.#states[replica]?.head?.version, version));
     for (const replica of this.order.toSorted((a, b) => holds(b) - holds(a))) {
+      if (replica === lacking) continue;
       const reply = await this.#call(replica, { kind: 'fetch', version });
       if (reply.kind === 'serial' && reply.body.kind === 'decision') return reply.body.proposal;
     }
     return undefined;
   }
 
-  /** Queues the commits. A replica that misses its commit gets hints. */
-  #commit({ ballot, proposal }: OpenProposal): void {
-    const { commits, commitLists, lateCommitLists } = this.#parts;
-    const { poll } = this;
-    const { plan } = this.voters;
-    const bytes = proposalBytes(proposal);
-    const onEnd = this.#hintMissedCommits(proposal);
-    const { version } = proposal;
-    // A voter that has the proposal gets the bare commit. The others, and one that replies `lacks`,
-    // get the proposal with it.
-    const whole = { kind: 'commit', ballot, version, proposal, isNeeded: false } as const;
-    const bare = { kind: 'commit', ballot, version, proposal: undefined, isNeeded: false } as const;
-    const end = (replica: number, isCommitted: boolean): void => {
-      commits.budget.release(bytes);
-      onEnd(replica, isCommitted);
-    };
-    const send = (replica: number, commit: PartitionRequest): void => {
-      this.#send(replica, commit, (reply) => {
-        const kind = kindOf(reply);
-        if (kind === 'lacks' && commit === bare) send(replica, whole);
-        else end(replica, kind === 'done');
-      });
-    };
-    const mayHaveIt = (replica: number): boolean =>
-      poll.hasVoted(replica) || poll.isPending(replica);
-    const queued: number[] = [];
-    for (const [replica, { nodeId }] of plan.replicas.entries())
-      if (this.alive[replica] !== true || !commits.budget.admit(bytes)) onEnd(replica, false);
-      else if (!this.#isAlone || !mayHaveIt(replica)) queued.push(replica);
-      else if (replica === this.order[0]) {
-        // This node's vote is its commit.
-        const finish = (): void =>
-          poll.hasVoted(replica) ? end(replica, true) : send(replica, whole);
-        if (poll.isPending(replica)) this.#afterOwnVote = finish;
-        else finish();
-      } else {
-        const done = (outcome: CommitOutcome): void =>
-          outcome === 'missed' ? send(replica, whole) : end(replica, outcome === 'done');
-        // A late commit could not tell that a replica has missed this decision.
-        const isLate = proposal.lockTable !== undefined && poll.hasVoted(replica);
-        const lists = isLate ? lateCommitLists : commitLists;
-        lists.add(nodeId, plan, { partition: this.key, ballot, version, done });
-      }
-    if (queued.length === 0) return;
-    commits.add(() => {
-      this.#sendTogether(() => {
-        for (const replica of queued) send(replica, mayHaveIt(replica) ? bare : whole);
-      });
+  #commit(decided: OpenProposal): void {
+    queueCommits(this.#parts, decided, {
+      address: this.#task.address,
+      poll: this.poll,
+      own: this.#isAlone ? this.order[0] : undefined,
+      send: (replica, commit, done) => this.#send(replica, commit, (reply) => done(kindOf(reply))),
+      sendTogether: (send) => this.#sendTogether(send),
+      afterOwnVote: (finish) => (this.#afterOwnVote = finish),
     });
-  }
-
-  /**
-   * Returns the callback for the end of each replica's commit. The hints for other data centres are
-   * stored together, so that they cross the link together.
-   */
-  #hintMissedCommits({ records }: Proposal): (replica: number, isCommitted: boolean) => void {
-    const { namespace, token } = this.#task.address;
-    const { replicas } = this.voters.plan;
-    const { monitor, ownId } = this.context.router;
-    const ownDc = monitor.dcOf(ownId);
-    const keep = (targets: readonly NodeId[]): void => {
-      for (const { key, value: record } of records)
-        this.#parts.hints.keep({ targets, namespace, token, key, record });
-    };
-    const missed: NodeId[] = [];
-    let remote = 0;
-    for (const { dc } of replicas) if (dc !== ownDc) remote += 1;
-    return (replica, isCommitted) => {
-      const { nodeId, dc } = replicas[replica]!;
-      if (dc === ownDc) {
-        if (!isCommitted) keep([nodeId]);
-        return;
-      }
-      if (!isCommitted) missed.push(nodeId);
-      remote -= 1;
-      if (remote === 0 && missed.length > 0) keep(missed);
-    };
   }
 
   /**
@@ -496,7 +512,8 @@ export class Round implements BallotVoters {
     const { address, traces } = this.#task;
     const { nodeId } = replicas[replica]!;
     const leftMs = this.deadlineMs - clock.monotonicMs();
-    const remainingMs = Math.max(leftMs, body.kind === 'commit' ? LIMITS.requestMs : 1);
+    const isOwed = body.kind === 'commit' || body.kind === 'fetch';
+    const remainingMs = Math.max(leftMs, isOwed ? LIMITS.requestMs : 1);
     const done = traces.length === 0 ? then : this.#beginTraceSteps(nodeId, body, then);
     const request = { kind: 'serial', epoch, namespace, key: address.partition, body } as const;
     this.#fanout.send(nodeId, { request, remainingMs }, (reply, path) => {

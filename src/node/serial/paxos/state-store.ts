@@ -5,7 +5,7 @@ import type { PartitionAddress } from '../../../core/serial/state-format.js';
 import { encodeDataKey, isStorableKey, type DataKey } from '../../../core/version/data-key.js';
 import { decodeRecord } from '../../../core/version/record-codec.js';
 import type { RecordHead, StoredRecord } from '../../../core/version/record.js';
-import type { KeyRange } from '../../../env/storage.js';
+import type { PageEntry, PageRange } from '../../../env/storage.js';
 import type { Eventually } from '../../../stdx/eventually.js';
 import { transientBytes } from '../../../stdx/transient-bytes.js';
 import {
@@ -19,6 +19,8 @@ import {
   type SystemWrite,
 } from '../../../store/api/access.js';
 import { SERIAL_LIMITS } from '../serial-limits.js';
+
+export type StateRange = Pick<PageRange, 'gte' | 'lt' | 'forRemoval'>;
 
 /** Reads and writes Paxos state and the records that it decides. Methods throw KvError. */
 export class StateStore {
@@ -98,24 +100,25 @@ export class StateStore {
 
   /** Reads the pages of a range that follow `after`. `until` is undefined at the end. */
   async page(
-    { gte, lt }: KeyRange,
+    { gte, lt, forRemoval }: StateRange,
     after: Uint8Array | undefined,
     pages = 1,
   ): Promise<{
-    readonly entries: readonly KeyValue[];
+    readonly entries: readonly PageEntry[];
     readonly until: Uint8Array | undefined;
     readonly sizeBytes: number;
   }> {
     const { pageEntries, pageBytes } = SERIAL_LIMITS;
-    const entries: KeyValue[] = [];
+    const { entries, until } = await this.#store.readPage({
+      gte: after ? keyAfter(after) : gte,
+      lt,
+      forRemoval,
+      limit: pages * pageEntries,
+      maxBytes: pages * pageBytes,
+    });
     let sizeBytes = 0;
-    for await (const entry of this.#store.scan({ gte: after ? keyAfter(after) : gte, lt })) {
-      entries.push(entry);
-      sizeBytes += entry.key.length + entry.value.length;
-      if (entries.length === pages * pageEntries || sizeBytes >= pages * pageBytes)
-        return { entries, until: entry.key, sizeBytes };
-    }
-    return { entries, until: undefined, sizeBytes };
+    for (const { key, value } of entries) sizeBytes += key.length + value.length;
+    return { entries, until, sizeBytes };
   }
 }
 

@@ -1,5 +1,4 @@
 import { ballotAt } from '../../../core/serial/paxos-rules.js';
-import type { KeyValue } from '../../../core/serial/serial-messages.js';
 import {
   decodeReceipt,
   decodeStateKey,
@@ -11,6 +10,7 @@ import {
 } from '../../../core/serial/state-format.js';
 import type { ClusterSettings } from '../../../core/settings.js';
 import type { HlcService } from '../../../core/version/hlc.js';
+import type { PageEntry } from '../../../env/storage.js';
 import { eachAtOnce } from '../../../stdx/at-once.js';
 import { nameOf } from '../paxos/registers.js';
 import { putReceipt, type RangeStateParts } from '../handover/range-state.js';
@@ -26,6 +26,7 @@ export interface ReceiptSweepParts extends RangeStateParts {
 export const RECEIPT_KEYS = {
   gte: Uint8Array.of(STATE_PREFIX, STATE_KIND.receipt),
   lt: STATE_KEYS.lt,
+  forRemoval: true,
 } as const;
 
 /**
@@ -33,6 +34,10 @@ export const RECEIPT_KEYS = {
  * because most of those visited have not expired yet.
  */
 const VISITS_PER_WRITE = 4;
+
+/** An id of each kind. The kind alone decides which clock a receipt expires by. */
+const GENERATED_ID = encodeId(ballotAt(0));
+const USER_ID = encodeId('');
 
 /** One pass over the receipts. It removes the expired ones, and marks the corrupt ones. */
 export class ReceiptSweep {
@@ -44,7 +49,7 @@ export class ReceiptSweep {
   constructor(parts: ReceiptSweepParts) {
     this.#parts = parts;
     this.#written = parts.filter.written;
-    this.sweptBeforeMs = removableBeforeMs(parts, encodeId(ballotAt(0))) - SERIAL_LIMITS.retryMs;
+    this.sweptBeforeMs = removableBeforeMs(parts, GENERATED_ID) - SERIAL_LIMITS.retryMs;
   }
 
   /**
@@ -60,15 +65,20 @@ export class ReceiptSweep {
 
   /** Sweeps the entries that this node owns, and passes the others to `disown`. @throws KvError */
   async visit(
-    entries: readonly KeyValue[],
+    entries: readonly PageEntry[],
     disown: (address: StateKey, key: Uint8Array) => Promise<void>,
   ): Promise<void> {
     const { filter, isOwned } = this.#parts;
     const work: Promise<void>[] = [];
-    const generated: Uint8Array[] = [];
+    const generated: PageEntry[] = [];
     const damaged: { address: StateKey; key: Uint8Array }[] = [];
     const byPartition = new Map<string, { address: StateKey; keys: Uint8Array[] }>();
-    for (const { key, value } of entries) {
+    const beforeMs = {
+      generated: removableBeforeMs(this.#parts, GENERATED_ID),
+      user: removableBeforeMs(this.#parts, USER_ID),
+    };
+    for (const entry of entries) {
+      const { key, value } = entry;
       const address = decodeStateKey(key);
       if (address?.kind === STATE_KIND.pending && !isOwned(address))
         work.push(disown(address, key));
@@ -77,8 +87,9 @@ export class ReceiptSweep {
       const receipt = decodeReceipt(key, value);
       if (!isOwned(address)) work.push(disown(address, key));
       else if (receipt === undefined) damaged.push({ address, key });
-      else if (receipt.untilMs >= removableBeforeMs(this.#parts, address.id)) continue;
-      else if (!isUserId(address.id)) generated.push(key);
+      else if (receipt.untilMs >= (isUserId(address.id) ? beforeMs.user : beforeMs.generated))
+        continue;
+      else if (!isUserId(address.id)) generated.push(entry);
       else {
         const group = byPartition.getOrInsert(nameOf(address), { address, keys: [] });
         group.keys.push(key);
@@ -113,13 +124,15 @@ export class ReceiptSweep {
       const page = keys.splice(0, SERIAL_LIMITS.pageEntries);
       await registers.of(address).withMutex(async () => {
         const expired = await Promise.all(page.map(isExpired));
-        await this.#remove(page.filter((_, at) => expired[at]));
+        await this.#remove(page.filter((_, at) => expired[at]).map((key) => ({ key })));
       });
     }
   }
 
-  #remove(keys: readonly Uint8Array[]): Promise<void> {
-    const operations = keys.map((key) => ({ type: 'del', key }) as const);
+  #remove(entries: readonly Pick<PageEntry, 'key' | 'seen'>[]): Promise<void> {
+    const operations = entries.map(
+      ({ key, seen }) => ({ type: 'del', key, removal: { seen } }) as const,
+    );
     return this.#parts.state.write({ operations, priority: 'background' });
   }
 

@@ -23,6 +23,8 @@ const PART = {
   put: 5,
   delete: 6,
   add: 7,
+  range: 8,
+  append: 9,
 } as const;
 /** Added to the tag of a part that has an absolute expiry, a tombstone, or `isStrict`. */
 const VARIANT = 0x80;
@@ -132,18 +134,22 @@ export const FUNCTION_HASH: Hash64 = { hi: 0, lo: 1 };
 export function hashOf({ conditions, writes }: Transaction): Hash64 {
   const fields = new FieldWriter();
   const write = (part: Condition | TransactionWrite): void => {
-    const expiresAtMs = part.kind === 'put' ? part.expiresAtMs : undefined;
+    const isStore = part.kind === 'put' || part.kind === 'append';
+    const expiresAtMs = isStore ? part.expiresAtMs : undefined;
     const tombstone = part.kind === 'absent' ? part.tombstone : undefined;
     const isStrict = part.kind === 'add' ? part.isStrict : undefined;
     const isVariant = (expiresAtMs ?? tombstone ?? isStrict) !== undefined;
     fields.u8(PART[part.kind] + (isVariant ? VARIANT : 0)).bytes(part.key);
     if (expiresAtMs !== undefined) fields.bytes(utf8Encode(`${expiresAtMs}`));
     if (tombstone !== undefined) fields.version(tombstone === 'none' ? ballotAt(0) : tombstone);
-    if (part.kind === 'put' || part.kind === 'value') fields.bytes(part.value);
-    if (part.kind === 'put' || part.kind === 'add') fields.u48(part.ttlMs ?? 0);
+    if (isStore || part.kind === 'value') fields.bytes(part.value);
+    if (isStore || part.kind === 'add') fields.u48(part.ttlMs ?? 0);
     if (part.kind === 'version') fields.version(part.version);
     if (part.kind === 'add') fields.bytes(utf8Encode(`${part.amount}`));
     if (part.kind === 'number') fields.bytes(utf8Encode(`${part.comparison}${part.operand}`));
+    if (part.kind !== 'range') return;
+    fields.bytes(part.from).bytes(part.to);
+    fields.list(part.keys, ({ key, version }) => fields.bytes(key).version(version));
   };
   return hash64(fields.list(conditions, write).list(writes, write).view(), HASH_KEY);
 }

@@ -1,11 +1,19 @@
 import { KvError } from '../../../core/errors.js';
+import { byKey, isInRange } from '../../../core/range-condition.js';
 import { isSame } from '../../../core/serial/paxos-rules.js';
 import type { Receipt } from '../../../core/serial/serial-messages.js';
 import type { Condition, TransactionWrite } from '../../../core/transaction.js';
-import { compareBytes, equalBytes } from '../../../stdx/bytes.js';
+import { equalBytes } from '../../../stdx/bytes.js';
 import { hash64, type Hash64 } from '../../../stdx/hash64.js';
 import type { Effect, Write } from '../paxos/commands.js';
-import { cancellationIn, FUNCTION_HASH, hasApplied, hashOf, resultOf } from './receipts.js';
+import {
+  cancellationIn,
+  FUNCTION_HASH,
+  hasApplied,
+  hashOf,
+  isUserId,
+  resultOf,
+} from './receipts.js';
 
 /**
  * Prepares a write whose id has a claim.
@@ -24,7 +32,7 @@ export function withClaim(write: Write, own: Uint8Array, claimed: Uint8Array): W
  */
 function inKeyOrder(write: Write): Write {
   if (write.isFunction) return write;
-  const writes = write.writes.toSorted(byKey);
+  const writes = write.writes.toSorted(byTarget);
   const hash = hashOf({ conditions: write.conditions.toSorted(byContent), writes });
   return { ...write, writes, hash, given: write };
 }
@@ -36,15 +44,28 @@ export function sumsAsGiven({ writes, given }: Write, sums: readonly bigint[]): 
   return additionsIn(given.writes).map((write) => sums[positions.get(write) ?? 0]!);
 }
 
+/**
+ * Returns the effect of a refused call. It is final if no other copy of the call can apply: because
+ * a receipt keeps the refusal, or because the call has no writes. Only this function decides that.
+ */
+export function refusalOf(
+  { id, isRetry, writes }: Write,
+  { code, message, hints, condition }: KvError,
+  isStored = isRetry || isUserId(id),
+): Effect {
+  const isFinal = isStored || writes.length === 0;
+  return { kind: 'refused', error: new KvError(code, message, { hints, condition, isFinal }) };
+}
+
 /** Returns the effect of a call whose id has a receipt. */
 export function repeatOf(write: Write, receipt: Receipt): Effect {
   const cancellation = cancellationIn(receipt);
   if (cancellation !== undefined) {
     const message = 'a commit with the same id has ended without a write meanwhile';
+    if (isSame(cancellation.by, write.firstVersion))
+      return refusalOf(write, new KvError('KV_CONDITION_FAILED', message), true);
     // Another call may only have a slow clock. If its client still waits, it sends a newer version.
-    const error = isSame(cancellation.by, write.firstVersion)
-      ? new KvError('KV_CONDITION_FAILED', message)
-      : new KvError('KV_SUPERSEDED', message, { supersededBy: cancellation.upTo });
+    const error = new KvError('KV_SUPERSEDED', message, { supersededBy: cancellation.upTo });
     return { kind: 'refused', error };
   }
   const { result, isRepeat } = resultOf(receipt, write.firstVersion);
@@ -52,8 +73,8 @@ export function repeatOf(write: Write, receipt: Receipt): Effect {
   const given = write.given ?? write;
   const sorted = isSameHash(receipt.hash, given.hash) ? undefined : inKeyOrder(given);
   if (sorted !== undefined && !isSameHash(receipt.hash, sorted.hash))
-    return { kind: 'refused', error: reused(!hasApplied(receipt)) };
-  if (result instanceof KvError) return { kind: 'refused', error: withOwnIndex(result, write) };
+    return refusalOf(write, reused(!hasApplied(receipt)), true);
+  if (result instanceof KvError) return refusalOf(write, withOwnIndex(result, write), true);
   const { version, untilMs } = receipt;
   const sums = sorted === undefined ? result : sumsAsGiven(sorted, result);
   return { kind: 'written', version, sums, untilMs, isRepeat };
@@ -70,15 +91,16 @@ function reused(wasRefused: boolean): KvError {
 function withOwnIndex(refusal: KvError, { conditions }: Write): KvError {
   const { code, message, condition } = refusal;
   if (condition === undefined) return refusal;
-  const isFailed = ({ key }: { readonly key: Uint8Array }): boolean =>
-    equalBytes(key, condition.key);
+  const isFailed = (one: Condition): boolean =>
+    one.kind === 'range' ? isInRange(one, condition.key) : equalBytes(one.key, condition.key);
   if (isFailed(conditions[condition.index]!)) return refusal;
   const index = conditions.findIndex(isFailed);
   return new KvError(code, message, { condition: { ...condition, index } });
 }
 
-function byKey(a: { readonly key: Uint8Array }, b: { readonly key: Uint8Array }): number {
-  return compareBytes(a.key, b.key);
+/** Appends to one prefix keep their order, which decides their keys. */
+function byTarget(a: TransactionWrite, b: TransactionWrite): number {
+  return byKey(a, b) || Number(a.kind === 'append') - Number(b.kind === 'append');
 }
 
 /** One key can have several conditions. */

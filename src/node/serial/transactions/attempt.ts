@@ -1,12 +1,11 @@
 import { expected, KvError } from '../../../core/errors.js';
-import { higherOf, isSame } from '../../../core/serial/paxos-rules.js';
+import { higherOf } from '../../../core/serial/paxos-rules.js';
 import {
   joinReports,
   type Part,
   type StepOf,
   type StepResult,
 } from '../../../core/serial/steps.js';
-import type { PartitionSnapshot } from '../../../core/snapshot.js';
 import type { Version } from '../../../core/version/version.js';
 import { assert } from '../../../stdx/assert.js';
 import type { OperationContext } from '../../routing/operation-context.js';
@@ -15,12 +14,13 @@ import { isAddition, type Write } from '../paxos/commands.js';
 import type { Participant } from './participants.js';
 import {
   eachPartition,
-  withoutIntents,
+  shortened,
   type Resolution,
   type Resolver,
   type RunStep,
 } from './resolver.js';
-import { failAsWrite, withOutcome } from '../paxos/round-failure.js';
+import type { Roles } from './roles.js';
+import { withOutcome } from '../paxos/round-failure.js';
 import { SERIAL_LIMITS } from '../serial-limits.js';
 
 /** What every step of one call needs. */
@@ -31,16 +31,13 @@ export interface CallTask {
   readonly trace: TraceRecorder | undefined;
 }
 
-/** A transaction or snapshot with several participants. */
+/** A transaction with several participants. */
 export interface CrossCall extends CallTask {
   readonly participants: readonly Participant[];
   readonly age: Version;
   readonly turn: Version | undefined;
-  readonly keysOnly: boolean;
   /** Undefined if the call stores nothing. */
   readonly write: Write | undefined;
-  /** Receives what each participant has read. Only those of the last attempt count. @throws KvError */
-  readonly onRead?: (participant: Participant, snapshot: PartitionSnapshot) => void;
 }
 
 export interface AttemptParts {
@@ -52,7 +49,7 @@ export interface AttemptParts {
 /** What the coordinator chooses for one attempt. */
 interface AttemptPlan extends Pick<Part, 'fromMs' | 'passedMs'> {
   readonly anchor: Participant;
-  readonly decider: Participant;
+  readonly roles: Roles;
   readonly holdMs: number;
 }
 
@@ -60,6 +57,8 @@ export type ResultOf<K extends StepResult['kind']> = Extract<StepResult, { reado
 
 /** One run of the two-phase commit: intend, decide, and then resolve and forget in the background. */
 export class TransactionAttempt {
+  /** The partitions that have declined their intents, each with the one that was borrowing it. */
+  readonly busy = new Map<Participant, Uint8Array | undefined>();
   readonly #parts: AttemptParts;
   readonly #call: CrossCall;
   readonly #plan: AttemptPlan;
@@ -77,7 +76,7 @@ export class TransactionAttempt {
   }
 
   /** @throws KvError whose outcome says whether the attempt may have committed */
-  async run(): Promise<ResultOf<'ended' | 'repeated' | 'aborted'>> {
+  async run(): Promise<ResultOf<'ended' | 'repeated' | 'aborted' | 'declined'>> {
     const { context, resolver } = this.#parts;
     const deadlineMs = stepDeadlineMs(this.#call, context.clock.monotonicMs());
     let end = await this.#intendAll(deadlineMs).catch(expected);
@@ -86,53 +85,58 @@ export class TransactionAttempt {
     resolver.inBackground(() => this.#release(result));
     if (result instanceof KvError) throw result;
     assert(
-      result.kind === 'ended' || result.kind === 'repeated' || result.kind === 'aborted',
+      result.kind === 'ended' ||
+        result.kind === 'repeated' ||
+        result.kind === 'aborted' ||
+        result.kind === 'declined',
       'the decider says how an attempt has ended',
     );
-    if (result.kind === 'ended' && result.snapshot !== undefined)
-      this.#call.onRead?.(this.#plan.decider, result.snapshot);
     return result;
   }
 
-  /** Stores the intents. Returns the call's receipt, if a participant has one. @throws KvError */
+  /** Stores the intents. Returns the end of an attempt that needs no decision. @throws KvError */
   async #intendAll(deadlineMs: number): Promise<StepResult | undefined> {
-    const { namespace, trace, age, participants, onRead } = this.#call;
+    const { namespace, trace, age, participants } = this.#call;
     const { context, step } = this.#parts;
-    const { holdMs } = this.#plan;
+    const { holdMs, roles } = this.#plan;
     const holder = { attempt: this.#attempt, age, holdMs, coordinator: context.router.ownId };
-    const others = participants.filter((one) => one !== this.#plan.decider);
+    const others = participants.filter(
+      (one) => one !== this.#plan.roles.decider && !roles.borrowed.includes(one),
+    );
     let repeated: ResultOf<'repeated'> | undefined;
     await eachPartition(others, async (participant) => {
-      if (repeated !== undefined) return;
+      if (repeated !== undefined || this.busy.size > 0) return;
+      const mayDecline = roles.quiet.has(participant);
       this.#held.set(participant, undefined);
-      // A lock that has nothing to apply must not depend on another range.
-      const { partition: decider } = onlyReads(this.#call) ? participant : this.#plan.decider;
       const result = await step(
         { namespace, partition: participant.partition, deadlineMs, trace },
-        { kind: 'intend', part: this.#partOf(participant), mayWound: true, decider, ...holder },
+        {
+          kind: 'intend',
+          part: this.#partOf(participant),
+          mayWound: true,
+          mayDecline,
+          decider: roles.decider.partition,
+          ...holder,
+        },
       );
       if (result.kind === 'repeated') repeated = result;
-      if (result.kind !== 'held') return;
-      this.#held.set(participant, { ...result, snapshot: undefined });
-      if (result.snapshot !== undefined) onRead?.(participant, result.snapshot);
+      if (result.kind === 'declined') this.busy.set(participant, result.borrower);
+      if (result.kind === 'held') this.#held.set(participant, result);
     }).catch((error: unknown) => {
       if (repeated === undefined || !(error instanceof KvError)) throw error;
     });
-    return repeated;
+    return repeated ?? (this.busy.size > 0 ? { kind: 'declined' } : undefined);
   }
 
   /** @throws KvError */
   async #decide(deadlineMs: number): Promise<StepResult> {
     const { namespace, trace } = this.#call;
-    const { partition } = this.#plan.decider;
-    const isRead = onlyReads(this.#call);
+    const { partition } = this.#plan.roles.decider;
     const onSent = (): void => {
-      this.#mayCommit = !isRead;
+      this.#mayCommit = true;
     };
     const task = { namespace, partition, deadlineMs, trace, onSent };
-    const end = await this.#parts.step(task, this.#decideStep());
-    if (!isRead || end.kind !== 'ended' || (await this.holdsAllLocks())) return end;
-    return { kind: 'aborted', passedMs: 0 };
+    return await this.#parts.step(task, this.#decideStep());
   }
 
   #decideStep(): StepOf<'decide'> {
@@ -141,11 +145,16 @@ export class TransactionAttempt {
       assert(result !== undefined, 'an attempt holds all its keys when it is decided');
       return { participant, ...result };
     });
+    const borrowed = this.#plan.roles.borrowed.map((one) => ({
+      partition: one.partition,
+      part: this.#partOf(one),
+    }));
     return {
       kind: 'decide',
+      borrowed: borrowed.length === 0 ? undefined : borrowed,
       attempt: this.#attempt,
       age,
-      part: this.#partOf(this.#plan.decider),
+      part: this.#partOf(this.#plan.roles.decider),
       report: joinReports(held.map(({ report }) => report)),
       intents: held
         .filter(({ participant }) => this.#storesIn(participant))
@@ -158,22 +167,6 @@ export class TransactionAttempt {
   }
 
   /**
-   * Whether no waiter has dropped a lock. The decider of an attempt that only reads does not hear of that.
-   * @throws KvError
-   */
-  async holdsAllLocks(): Promise<boolean> {
-    const { namespace, deadlineMs, trace } = this.#call;
-    let lost = 0;
-    await eachPartition([...this.#held], async ([{ partition }, own]) => {
-      if (lost > 0) return;
-      const task = { namespace, partition, deadlineMs, trace };
-      const { intents } = await this.#parts.resolver.lockTableOf(task).catch(failAsWrite);
-      if (!intents.some(({ version }) => isSame(version, own?.version))) lost += 1;
-    });
-    return lost === 0;
-  }
-
-  /**
    * Asks the decider to abort after `decide` has failed. Returns that failure if the attempt is aborted,
    * or else how it has ended.
    * @throws KvError with an unknown outcome if the decider does not answer
@@ -181,7 +174,7 @@ export class TransactionAttempt {
   async #abort(failure: KvError): Promise<StepResult | KvError> {
     const { context, step, resolver } = this.#parts;
     const { namespace, deadlineMs } = this.#call;
-    const decider = { namespace, partition: this.#plan.decider.partition };
+    const decider = { namespace, partition: this.#plan.roles.decider.partition };
     const abort = { kind: 'abort', attempt: this.#attempt } as const;
     const known = await step({ deadlineMs, ...decider }, abort).catch(expected);
     // Later, the decider no longer knows whether an attempt without an outcome has committed.
@@ -196,15 +189,20 @@ export class TransactionAttempt {
   #release(end: StepResult | KvError): Promise<void> {
     const attempt = this.#attempt;
     const ended = end instanceof KvError || end.kind !== 'ended' ? undefined : end;
-    const short = ended?.outcome && withoutIntents(ended.outcome);
+    const short = ended?.outcome && shortened(ended.outcome);
     const above = ended?.receipt.version ?? attempt;
     const resolutions = [...this.#held].map(([participant, held]): Resolution => {
       const outcome = this.#storesIn(participant) ? short : undefined;
       const version = outcome && held?.version;
       const step = { kind: 'resolve', attempt, version, outcome, above } as const;
-      return { partition: participant.partition, step };
+      const amends = held?.isAmendable === true ? held.version : undefined;
+      return { partition: participant.partition, step, amends };
     });
-    const decider = { namespace: this.#call.namespace, partition: this.#plan.decider.partition };
+    const decider = {
+      namespace: this.#call.namespace,
+      partition: this.#plan.roles.decider.partition,
+      amends: ended?.isAmendable === true ? short?.version : undefined,
+    };
     return this.#parts.resolver.release(decider, resolutions, short?.attempt);
   }
 
@@ -217,16 +215,24 @@ export class TransactionAttempt {
   #partOf(participant: Participant): Part {
     const { conditions, writes, reads, ranks } = participant;
     const { anchor, fromMs, passedMs } = this.#plan;
-    const { keysOnly, turn, write } = this.#call;
+    const { turn, write } = this.#call;
     const call = participant === anchor ? write : undefined;
     const claimedId = participant !== anchor && write?.isClaimed === true ? write.id : undefined;
-    return { conditions, writes, reads, ranks, keysOnly, call, claimedId, turn, fromMs, passedMs };
+    const isOptimistic = write?.isOptimistic;
+    return {
+      conditions,
+      writes,
+      reads,
+      ranks,
+      keysOnly: false,
+      call,
+      claimedId,
+      turn,
+      isOptimistic,
+      fromMs,
+      passedMs,
+    };
   }
-}
-
-/** Whether a call stores nothing that depends on what it reads. */
-export function onlyReads({ write }: CrossCall): boolean {
-  return write === undefined || (write.isFunction && write.writes.length === 0);
 }
 
 /** Keeps a little of a call's time, to make a failure certain and to report its cause. */

@@ -1,4 +1,5 @@
 import { expected, KvError } from '../../../core/errors.js';
+import { SERIAL_LIMITS } from '../serial-limits.js';
 
 interface Running<T> {
   readonly deadlineMs: number;
@@ -21,8 +22,10 @@ export class CallCopies<T> {
     const before = this.#running.get(name);
     const start = (earlier: T | KvError): Promise<T> =>
       earlier instanceof KvError ? work() : work(earlier);
-    // A copy must end by its own deadline.
-    if (before !== undefined && before.deadlineMs > deadlineMs) return await work();
+    // A copy must end by its own deadline. That of a hedge differs only by the delay of its message,
+    // and a call stops waiting `abortMs` before its deadline.
+    if (before !== undefined && before.deadlineMs > deadlineMs + SERIAL_LIMITS.abortMs)
+      return await work();
     const end = (before === undefined ? work() : before.end.then(start)).catch(expected);
     this.#running.set(name, { deadlineMs, end });
     const result = await end;

@@ -7,21 +7,8 @@ import {
 import { isSame } from '../../../core/serial/paxos-rules.js';
 import { outcomeBytes } from '../../../core/serial/steps.js';
 import type { Version } from '../../../core/version/version.js';
-import { byteText } from '../../../stdx/byte-text.js';
-import { equalBytes } from '../../../stdx/bytes.js';
 import { SERIAL_LIMITS } from '../serial-limits.js';
-
-/** The keys and the id that a command uses. */
-interface Access {
-  readonly reads: readonly Uint8Array[];
-  readonly writes: readonly { readonly key: Uint8Array }[];
-  readonly id?: Uint8Array | undefined;
-}
-
-interface Lock {
-  readonly intent: Intent;
-  readonly isWritten: boolean;
-}
+import { keyLock, LockSet, locksOfIntent, type Lock } from './locks.js';
 
 const ENTRY_BYTES = 128;
 const KEY_BYTES = 16;
@@ -32,18 +19,18 @@ export class LockTableDraft {
   #outcomes: readonly AttemptOutcome[];
   readonly #before: Uint8Array | undefined;
   /**
-   * Intents never share a key. One that this batch resolves keeps its locks until the batch ends. Otherwise
-   * a later command could replace its records before they reach a log.
+   * An intent that this batch resolves keeps its locks until the batch ends. Otherwise a later command
+   * could replace its records before they reach a log.
    */
-  readonly #locks = new Map<string, Lock>();
-  /** The locked keys whose values have expired. They get their tombstones only when the intent is gone. */
-  readonly #expired = new Set<string>();
+  readonly #locks = new LockSet<Intent>();
+  /** The bytes of all entries and of the largest, once a command has asked. */
+  #size: { bytes: number; largest: number } | undefined;
   #isChanged = false;
 
   constructor(bytes: Uint8Array | undefined) {
     this.#before = bytes;
     ({ intents: this.#intents, outcomes: this.#outcomes } = decodeLockTable(bytes));
-    for (const intent of this.#intents) this.#lock(intent);
+    for (const intent of this.#intents) this.#locks.add(intent, locksOfIntent(intent));
   }
 
   get isChanged(): boolean {
@@ -67,99 +54,84 @@ export class LockTableDraft {
     return this.#outcomes.find((one) => isSame(one.attempt, attempt));
   }
 
-  /** Returns whether an intent keeps an expired value from getting its tombstone. */
+  /** Returns whether an intent keeps an expired value from getting its tombstone. Its readers then wait too. */
   delaysExpiry(key: Uint8Array): boolean {
-    const name = byteText(key);
-    if (this.#locks.get(name)?.intent.decider === undefined) return false;
-    this.#expired.add(name);
-    return true;
+    const expiry = [keyLock('write', key)];
+    const intent = this.blockerOf(expiry);
+    if (intent !== undefined) this.#locks.add(intent, expiry);
+    return intent !== undefined;
   }
 
-  /** Returns an intent, other than a reservation, that a command must wait for. */
-  blockerOf({ reads, writes, id }: Access): Intent | undefined {
-    for (const key of reads) {
-      const name = byteText(key);
-      const lock = this.#locks.get(name);
-      if (lock !== undefined && (lock.isWritten || this.#expired.has(name))) return lock.intent;
-    }
-    for (const { key } of writes) {
-      const intent = this.#locks.get(byteText(key))?.intent;
-      if (intent?.decider !== undefined) return intent;
-    }
-    return id && this.#intents.find((one) => one.id !== undefined && equalBytes(one.id, id));
+  /** Returns an intent, other than a reservation, that conflicts with these locks. */
+  blockerOf(locks: readonly Lock[]): Intent | undefined {
+    return this.#locks.conflictOf(locks, ({ decider }) => decider !== undefined)?.holder;
   }
 
-  /** Returns any intent or reservation on these keys, except the command's own reservation. */
-  holderOf(keys: readonly Uint8Array[], turn: Version | undefined): Intent | undefined {
-    for (const key of keys) {
-      const intent = this.#locks.get(byteText(key))?.intent;
-      if (intent !== undefined && !isReservationOf(intent, turn)) return intent;
-    }
-    return undefined;
-  }
-
-  /** Returns an intent that writes a key with this prefix. */
-  writerOf(prefix: Uint8Array): Intent | undefined {
-    const start = byteText(prefix);
-    for (const [name, { intent, isWritten }] of this.#locks)
-      if (isWritten && name.startsWith(start)) return intent;
-    return undefined;
+  /** Returns a reservation of another turn that conflicts with these locks. */
+  reservationOf(locks: readonly Lock[], turn: Version | undefined): Intent | undefined {
+    const counts = (one: Intent): boolean =>
+      one.decider === undefined && !isSame(one.age, turn) && this.#intents.includes(one);
+    return this.#locks.conflictOf(locks, counts)?.holder;
   }
 
   /** The largest entry is not counted, so that small ones cannot starve a large transaction. */
   hasRoomFor(entry: Intent | AttemptOutcome): boolean {
-    const sizes = [entry, ...this.#intents, ...this.#outcomes].map(bytesOf);
-    const bytes = sizes.reduce((sum, one) => sum + one) - Math.max(...sizes);
-    return bytes <= SERIAL_LIMITS.lockTableBytes;
+    if (this.#size === undefined) {
+      this.#size = { bytes: 0, largest: 0 };
+      for (const one of [...this.#intents, ...this.#outcomes]) this.#count(one);
+    }
+    const { bytes, largest } = this.#size;
+    return bytes - Math.max(0, largest - bytesOf(entry)) <= SERIAL_LIMITS.lockTableBytes;
   }
 
   addIntent(intent: Intent): void {
     this.#intents = [...this.#intents, intent];
     this.#isChanged = true;
-    this.#lock(intent);
+    this.#locks.add(intent, locksOfIntent(intent));
+    this.#count(intent);
   }
 
   removeIntent(intent: Intent): void {
     this.#intents = this.#intents.filter((one) => one !== intent);
     this.#isChanged = true;
-    if (intent.decider === undefined)
-      for (const key of intent.reads) this.#locks.delete(byteText(key));
+    this.#size = undefined;
   }
 
   /** Removes the reservations of a call. */
   endTurn(turn: Version | undefined): void {
     if (turn === undefined) return;
     for (const intent of this.#intents)
-      if (isReservationOf(intent, turn)) this.removeIntent(intent);
+      if (intent.decider === undefined && isSame(intent.age, turn)) this.removeIntent(intent);
   }
 
   addOutcome(outcome: AttemptOutcome): void {
     this.#outcomes = [...this.#outcomes, outcome];
     this.#isChanged = true;
+    this.#count(outcome);
   }
 
   removeOutcome(attempt: Version): void {
     const outcome = this.outcomeOf(attempt);
+    if (outcome === undefined) return;
     this.#outcomes = this.#outcomes.filter((one) => one !== outcome);
-    this.#isChanged ||= outcome !== undefined;
+    this.#isChanged = true;
+    this.#size = undefined;
   }
 
-  #lock(intent: Intent): void {
-    for (const key of intent.reads) this.#locks.set(byteText(key), { intent, isWritten: false });
-    for (const { key } of intent.writes)
-      this.#locks.set(byteText(key), { intent, isWritten: true });
+  #count(entry: Intent | AttemptOutcome): void {
+    if (this.#size === undefined) return;
+    const bytes = bytesOf(entry);
+    this.#size.bytes += bytes;
+    this.#size.largest = Math.max(this.#size.largest, bytes);
   }
-}
-
-/** Whether an intent is a reservation of the call with this turn. */
-export function isReservationOf({ decider, age }: Intent, turn: Version | undefined): boolean {
-  return decider === undefined && isSame(age, turn);
 }
 
 function bytesOf(entry: Intent | AttemptOutcome): number {
   if ('intents' in entry) return ENTRY_BYTES + outcomeBytes(entry);
-  let bytes = ENTRY_BYTES + (entry.decider?.length ?? 0);
-  for (const key of entry.reads) bytes += KEY_BYTES + key.length;
-  for (const { key, value } of entry.writes) bytes += KEY_BYTES + key.length + (value?.length ?? 0);
+  const { decider, reads, loanIds = [], ranges = [], writes } = entry;
+  let bytes = ENTRY_BYTES + (decider?.length ?? 0);
+  for (const key of reads.concat(loanIds)) bytes += KEY_BYTES + key.length;
+  for (const { from, to } of ranges) bytes += KEY_BYTES + from.length + to.length;
+  for (const { key, value } of writes) bytes += KEY_BYTES + key.length + (value?.length ?? 0);
   return bytes;
 }

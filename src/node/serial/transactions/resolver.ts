@@ -4,6 +4,7 @@ import {
   decodeLockTable,
   isSameIntent,
   type Intent,
+  type IntentName,
   type LockTable,
   type AttemptOutcome,
 } from '../../../core/serial/lock-table.js';
@@ -16,7 +17,7 @@ import { assert } from '../../../stdx/assert.js';
 import { eachAtOnce } from '../../../stdx/at-once.js';
 import { equalBytes } from '../../../stdx/bytes.js';
 import type { TraceRecorder } from '../../routing/trace-recorder.js';
-import { lostDeciderOf } from './quorum-checks.js';
+import { lostDeciderOf, probe } from './quorum-checks.js';
 import type { ProposerParts } from '../paxos/round.js';
 import { SERIAL_LIMITS } from '../serial-limits.js';
 
@@ -27,14 +28,15 @@ export interface StepTask extends PartitionId {
   readonly isForwarded?: boolean | undefined;
   /** Called before the step is proposed or passed on. A step that fails before that has no effect. */
   readonly onSent?: (() => void) | undefined;
+  /** The decision that the step should try to amend. Only an attempt's coordinator may, and only once. */
+  readonly amends?: Version | undefined;
 }
 
 /** Runs a step in its partition, on this node or another. @throws KvError */
 export type RunStep = (task: StepTask, step: Step) => Promise<StepResult>;
 
 /** The step that ends one intent. */
-export interface Resolution {
-  readonly partition: Uint8Array;
+export interface Resolution extends Pick<StepTask, 'partition' | 'amends'> {
   readonly step: StepOf<'resolve'>;
 }
 
@@ -71,9 +73,13 @@ export class Resolver {
     const startMs = context.clock.monotonicMs();
     const { firstMs, maxMs } = SERIAL_LIMITS.askMs;
     for (let delayMs: number = firstMs; ; delayMs = Math.min(2 * delayMs, maxMs)) {
-      await pause(context.clock, delayMs, stopping);
+      // Many readers of a dead coordinator may share the key, and they are ended one by one.
+      const isDue = delayMs === firstMs && this.#isOverdue(intent, startMs);
+      await pause(context.clock, isDue ? 0 : delayMs, stopping);
       const waiting = waiters();
       if (waiting === 'none' || stopping.aborted) return false;
+      if (delayMs === maxMs && intent.decider !== undefined)
+        probe(context, intent.coordinator, place);
       const aborts = waiting === 'older' || this.#isOverdue(intent, startMs);
       const isGone = await this.#end(place, intent, aborts).catch(expected);
       if (isGone === true) return true;
@@ -106,9 +112,10 @@ export class Resolver {
     const due = (await this.lockTableOf(place)).outcomes.filter(({ version }) => version.ms <= ms);
     await eachAtOnce(due, SERIAL_LIMITS.settlesAtOnce, async (outcome) => {
       const { attempt, version: above } = outcome;
-      const short = withoutIntents(outcome);
-      const resolutions = outcome.intents.map(({ partition, version }): Resolution => {
-        return { partition, step: { kind: 'resolve', attempt, version, outcome: short, above } };
+      const resolutions = outcome.intents.map((name): Resolution => {
+        const { partition, version } = name;
+        const own = shortened(outcome, name);
+        return { partition, step: { kind: 'resolve', attempt, version, outcome: own, above } };
       });
       // A partition without a quorum must not hold up the other outcomes.
       await this.release(place, resolutions, attempt);
@@ -122,14 +129,14 @@ export class Resolver {
    * to the upkeep of the owners.
    */
   async release(
-    decider: PartitionId,
+    decider: StepTask,
     resolutions: readonly Resolution[],
     forgets: Version | undefined,
   ): Promise<void> {
     const { namespace } = decider;
     let failures = 0;
-    await eachPartition(resolutions, async ({ partition, step }) => {
-      const result = await this.#step({ namespace, partition }, step).catch(expected);
+    await eachPartition(resolutions, async ({ partition, step, amends }) => {
+      const result = await this.#step({ namespace, partition, amends }, step).catch(expected);
       if (result instanceof KvError) failures += 1;
     });
     if (failures === 0 && forgets !== undefined)
@@ -139,13 +146,13 @@ export class Resolver {
   /** Returns the outcome only if it names this intent. Any other intent is dropped. */
   outcomeFor(
     partition: Uint8Array,
-    { version }: Intent,
+    { version }: Pick<Intent, 'version'>,
     outcome?: AttemptOutcome,
   ): AttemptOutcome | undefined {
-    const isNamed = outcome?.intents.some(
+    const name = outcome?.intents.find(
       (one) => isSame(one.version, version) && equalBytes(one.partition, partition),
     );
-    return outcome !== undefined && isNamed === true ? withoutIntents(outcome) : undefined;
+    return outcome && name && shortened(outcome, name);
   }
 
   /** Returns whether the intent is gone. @throws KvError */
@@ -179,7 +186,7 @@ export class Resolver {
     const nowMs = clock.monotonicMs();
     const heldMs = Math.max(hlc.read().ms - version.ms, nowMs - startMs);
     if (heldMs >= holdMs) return true;
-    if (decider === undefined || heldMs < SERIAL_LIMITS.holdMs) return false;
+    if (decider === undefined || heldMs < SERIAL_LIMITS.silentHoldMs) return false;
     return router.livenessOf(coordinator).state !== 'up' || router.silentAtMs(coordinator) <= nowMs;
   }
 
@@ -199,7 +206,7 @@ export function eachPartition<T>(
   return eachAtOnce(items, Math.min(items.length, SERIAL_LIMITS.stepsAtOnce), work);
 }
 
-/** Drops an outcome's list of intents, which the step `resolve` does not need. */
-export function withoutIntents(outcome: AttemptOutcome): AttemptOutcome {
-  return { ...outcome, intents: [] };
+/** Of an outcome's intents, the step `resolve` needs only its own, and only if that is a loan. */
+export function shortened(outcome: AttemptOutcome, own?: IntentName): AttemptOutcome {
+  return { ...outcome, intents: own?.changes === undefined ? [] : [own] };
 }

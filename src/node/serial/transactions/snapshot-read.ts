@@ -7,26 +7,30 @@ import {
   type PartitionSnapshot,
 } from '../../../core/snapshot.js';
 import { formatVersion } from '../../../core/version/version.js';
-import { assert } from '../../../stdx/assert.js';
 import { byteText } from '../../../stdx/byte-text.js';
-import { stepDeadlineMs, type CallTask } from './attempt.js';
+import type { CallTask } from './attempt.js';
 import type { CallCopies } from './call-copies.js';
 import { readersOf, type Participant } from './participants.js';
 import { eachPartition, type RunStep } from './resolver.js';
+import { hasFeature } from '../../routing/operation-context.js';
 import type { ProposerParts } from '../paxos/round.js';
-import { SERIAL_LIMITS } from '../serial-limits.js';
+import type { PartitionCalls } from '../snapshots/key-read.js';
 import type { TransactionCoordinator } from './transaction-coordinator.js';
+import { takeTurn } from './turns.js';
 
-interface SnapshotReadParts extends Pick<ProposerParts, 'context'> {
+interface SnapshotReadParts extends Pick<ProposerParts, 'context'>, Pick<PartitionCalls, 'read'> {
   readonly step: RunStep;
   readonly transactions: TransactionCoordinator;
   readonly copies: CallCopies<PartitionSnapshot>;
-  /** Reads keys of one partition. @throws KvError */
-  readonly read: (keys: readonly Uint8Array[], keysOnly: boolean) => Promise<PartitionSnapshot>;
+  /** Reads all the keys from their replicas, which needs the feature `snapshots`. @throws KvError */
+  readonly readUnlocked: () => Promise<PartitionSnapshot>;
 }
 
+/** Until the upgrade is finished: the reads after which busy keys are reserved, and for how long at first. */
+const UNFINISHED = { reads: 2, holdMs: 10 };
+
 /**
- * Reads any keys at one instant, and reserves them on request. TRANSACTIONS.md has the argument.
+ * Reads any keys at one moment, and reserves them on request. SNAPSHOTS.md has the argument.
  * @throws KvError
  */
 export function readSnapshot(
@@ -50,7 +54,7 @@ class SnapshotRead {
   readonly #parts: SnapshotReadParts;
   readonly #task: CallTask;
   readonly #request: SnapshotRequest;
-  readonly #participants: readonly Participant[];
+  #participants: readonly Participant[] = [];
   readonly #read = new Map<Participant, PartitionSnapshot>();
   #bytes = 0;
 
@@ -58,29 +62,46 @@ class SnapshotRead {
     this.#parts = parts;
     this.#task = task;
     this.#request = request;
-    this.#participants = readersOf(request.keys);
   }
 
   /** @throws KvError */
   async run(): Promise<PartitionSnapshot> {
-    const { read, transactions, context } = this.#parts;
-    const { keysOnly, turn } = this.#request;
-    const participants = this.#participants;
+    const { context, readUnlocked } = this.#parts;
+    const { turn } = this.#request;
+    const isFinished = hasFeature(context, 'snapshots');
+    if (isFinished && (turn?.holdMs ?? 0) === 0) return await readUnlocked();
+    if (await this.#readTwice(turn)) return this.#joined();
+    // The turn has lost a reservation. It still holds the others, so its keys are probably at rest now.
+    if (isFinished)
+      return (await this.#readTwice(undefined)) ? this.#joined() : await readUnlocked();
+    // Older replicas keep no replaced records, so only a reservation lets two passes agree on busy keys.
     const age = turn?.age ?? context.hlc.issue('order');
-    const isReserving = turn !== undefined && turn.holdMs > 0;
-    if (isReserving) await transactions.checkQuorums(this.#task, participants);
-    await eachPartition(participants, async (participant) => {
-      const reading = isReserving
-        ? this.#reserve(participant, turn)
-        : read(participant.reads, keysOnly);
-      this.#note(participant, await reading);
-    });
-    if (participants.length > 1 && !(await this.isUnchanged())) {
-      const onRead = this.#note.bind(this);
-      const call = { participants, age, turn: turn?.age, keysOnly, write: undefined, onRead };
-      await transactions.run({ ...call, ...this.#task });
+    for (let reads = 1; ; reads++) {
+      const holdMs =
+        reads < UNFINISHED.reads ? 0 : UNFINISHED.holdMs * 2 ** (reads - UNFINISHED.reads);
+      const own = {
+        age,
+        holdMs: holdMs && Math.max(holdMs + this.#participants.length, turn?.holdMs ?? 0),
+      };
+      if (await this.#readTwice(own)) return this.#joined();
     }
-    return this.#joined();
+  }
+
+  /** Reads each partition from its proposer, and returns whether all keys had those states at one instant. */
+  async #readTwice(turn: SnapshotRequest['turn']): Promise<boolean> {
+    const { read } = this.#parts;
+    const { keysOnly } = this.#request;
+    const participants = (this.#participants = readersOf(this.#request.keys));
+    this.#read.clear();
+    this.#bytes = 0;
+    const onRead = this.#note.bind(this);
+    if (turn !== undefined && turn.holdMs > 0)
+      await takeTurn(this.#parts, this.#task, { turn, participants, keysOnly, onRead });
+    else
+      await eachPartition(participants, async (participant) => {
+        onRead(participant, await read(participant.reads, keysOnly));
+      });
+    return participants.length === 1 || (await this.isUnchanged());
   }
 
   /** Reads the versions again. If they are the same, all keys had them between the two passes. */
@@ -96,34 +117,9 @@ class SnapshotRead {
     return changes === 0;
   }
 
-  async #reserve(
-    { partition, reads }: Participant,
-    { age, holdMs }: NonNullable<SnapshotRequest['turn']>,
-  ): Promise<PartitionSnapshot> {
-    const { hlc, router, clock } = this.#parts.context;
-    const { keysOnly } = this.#request;
-    const none = { conditions: [], writes: [], ranks: [], call: undefined, fromMs: undefined };
-    const result = await this.#parts.step(
-      { ...this.#task, partition, deadlineMs: stepDeadlineMs(this.#task, clock.monotonicMs()) },
-      {
-        kind: 'intend',
-        attempt: hlc.issue('order'),
-        age,
-        holdMs: Math.min(holdMs, SERIAL_LIMITS.turnMs),
-        coordinator: router.ownId,
-        decider: undefined,
-        mayWound: this.#participants.length > 1,
-        part: { reads, keysOnly, turn: age, passedMs: 0, ...none },
-      },
-    );
-    assert(result.kind === 'held' && result.snapshot !== undefined, 'a reservation reads its keys');
-    return result.snapshot;
-  }
-
   /** Checks the size as the values arrive, so that a small request cannot gather far too much. */
   #note(participant: Participant, snapshot: PartitionSnapshot): void {
-    const before = this.#read.get(participant);
-    this.#bytes += snapshotBytes(snapshot) - (before === undefined ? 0 : snapshotBytes(before));
+    this.#bytes += snapshotBytes(snapshot);
     const refusal = valuesRefusal(this.#bytes);
     if (refusal !== undefined) throw refusal;
     this.#read.set(participant, snapshot);

@@ -1,20 +1,21 @@
 import { expected, KvError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
 import { tokenOf } from '../../../core/ring/token.js';
+import type { Amendment } from '../../../core/serial/serial-messages.js';
 import type { PartitionAddress } from '../../../core/serial/state-format.js';
 import type { Step, StepResult } from '../../../core/serial/steps.js';
 import { assert } from '../../../stdx/assert.js';
 import type { CompletedCommand, Submission } from '../paxos/batch.js';
 import { forwardStep, hedgeForward, ownerOf } from '../forwarding.js';
 import type { StepTask } from './resolver.js';
-import type { ProposerParts } from '../paxos/round.js';
+import { Round, type ProposerParts } from '../paxos/round.js';
 import { SERIAL_LIMITS } from '../serial-limits.js';
 import { votersOf } from '../paxos/voters.js';
 
 type Done = (result: StepResult | KvError) => void;
 type Submit = (address: PartitionAddress, submission: Submission) => void;
 
-interface RoutedStep extends Pick<StepTask, 'trace' | 'isForwarded' | 'onSent'> {
+interface RoutedStep extends Pick<StepTask, 'trace' | 'isForwarded' | 'onSent' | 'amends'> {
   readonly address: PartitionAddress;
   readonly step: Step;
   readonly deadlineMs: number;
@@ -36,11 +37,11 @@ export class StepRouter {
   /** @throws KvError */
   run(task: StepTask, step: Step): Promise<StepResult> {
     const { clock, buggify } = this.#parts.context;
-    const { namespace, partition, trace, isForwarded, onSent } = task;
+    const { namespace, partition, trace, isForwarded, onSent, amends } = task;
     const deadlineMs = task.deadlineMs ?? clock.monotonicMs() + LIMITS.requestMs;
     const address = { namespace, token: tokenOf(partition), partition };
     return new Promise((resolve, reject) => {
-      const routed = { address, step, deadlineMs, trace, isForwarded, onSent };
+      const routed = { address, step, deadlineMs, trace, isForwarded, onSent, amends };
       const done: Done = (result) => (result instanceof KvError ? reject(result) : resolve(result));
       if (buggify('transaction.repeated-step'))
         this.#routeLate({ ...routed, trace: undefined }, () => undefined);
@@ -50,15 +51,40 @@ export class StepRouter {
   }
 
   #route(routed: RoutedStep, done: Done): void {
+    const { step, amends: version } = routed;
+    if (version === undefined || (step.kind !== 'resolve' && step.kind !== 'forget'))
+      this.#propose(routed, done);
+    else
+      void this.#amend(routed, { version, step }).then((isAmended) =>
+        isAmended ? done({ kind: 'done' }) : this.#propose(routed, done),
+      );
+  }
+
+  #propose(routed: RoutedStep, done: Done): void {
     const reroute = (): boolean => this.#forward(routed, done);
     if (!reroute()) this.#runHere(routed, done, reroute);
   }
 
-  /** Delays a step in the simulator. Most delays are short, and a few outlast the time for which an intent may hold its keys. */
+  /** Half of the time is kept for the ballot that follows a failure, and reports its cause. */
+  async #amend({ address, deadlineMs: endMs }: RoutedStep, amendment: Amendment): Promise<boolean> {
+    const { context, counters } = this.#parts;
+    const deadlineMs = (context.clock.monotonicMs() + endMs) / 2;
+    const task = { address, operation: 'write', deadlineMs, traces: [] } as const;
+    try {
+      const isAmended = await new Round(this.#parts, task).amend(amendment);
+      if (isAmended) counters.amended.inc();
+      return isAmended;
+    } catch (error) {
+      expected(error);
+      return false;
+    }
+  }
+
+  /** Delays a step in the simulator. Most delays are short, and a few outlast the waiters' first questions. */
   #routeLate(routed: RoutedStep, done: Done): void {
     const { context, random } = this.#parts;
     const chance = random.nextFloat();
-    const delayMs = 1.25 * SERIAL_LIMITS.holdMs * chance * chance * chance * chance;
+    const delayMs = 1.25 * SERIAL_LIMITS.silentHoldMs * chance * chance * chance * chance;
     routed.onSent?.();
     context.clock.after(delayMs, () => this.#route(routed, done));
   }
@@ -81,11 +107,16 @@ export class StepRouter {
         } else end(result);
       });
     if (owner.isNeeded) first(done);
-    else hedgeForward(parts, { nodeId, address, first, again }, done);
+    else {
+      // If the copy has to wait, it rejoins the first, unless that owner is still silent.
+      const hedge = (end: Done): void =>
+        this.#runHere(routed, end, () => this.#forward(routed, end));
+      hedgeForward(parts, { nodeId, address, first, again: hedge }, done);
+    }
     return true;
   }
 
-  #ownerOf({ address, isForwarded = false }: RoutedStep): ReturnType<typeof ownerOf> {
+  #ownerOf({ address, step, isForwarded = false }: RoutedStep): ReturnType<typeof ownerOf> {
     const { context, hlc } = this.#parts;
     try {
       const { namespace, plan, isVoter } = votersOf(context.plans(), address);
@@ -94,7 +125,8 @@ export class StepRouter {
       );
       // Passing on a forwarded step could make it circle.
       const avoidsSelf = !isForwarded && (!votes || hlc.isCeilingLate());
-      return ownerOf(this.#parts, namespace, { address, avoidsSelf });
+      const isWaiting = step.kind === 'decide' && step.borrowed !== undefined;
+      return ownerOf(this.#parts, namespace, { address, avoidsSelf, isWaiting });
     } catch (error) {
       // The proposer meets the same error, and reports it.
       expected(error);
@@ -119,5 +151,9 @@ function resultOf({ effect, round }: CompletedCommand): StepResult | KvError {
   if (effect.kind === 'refused') return effect.error;
   assert(effect.kind === 'stepped', 'a step has the effect of a step');
   const { result } = effect;
-  return 'acks' in result ? { ...result, acks: round.acks() } : result;
+  if (result.kind === 'held')
+    return round.mayAmend(result.version) ? { ...result, isAmendable: true } : result;
+  if (result.kind !== 'ended') return 'acks' in result ? { ...result, acks: round.acks() } : result;
+  const isAmendable = result.outcome !== undefined && round.mayAmend(result.outcome.version);
+  return { ...result, acks: round.acks(), isAmendable };
 }

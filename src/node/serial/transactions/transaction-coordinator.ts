@@ -1,8 +1,8 @@
 import { expected, KvError } from '../../../core/errors.js';
-import { formatVersion } from '../../../core/version/version.js';
+import { LIMITS } from '../../../core/limits.js';
+import { formatVersion, type Version } from '../../../core/version/version.js';
 import { byteText } from '../../../stdx/byte-text.js';
 import {
-  onlyReads,
   stepDeadlineMs,
   TransactionAttempt,
   type AttemptParts,
@@ -12,10 +12,12 @@ import {
 } from './attempt.js';
 import { CallCopies } from './call-copies.js';
 import type { Effect, Write } from '../paxos/commands.js';
+import { RoleChooser } from './roles.js';
+import { hasFeature } from '../../routing/operation-context.js';
 import { participantsOf, type Participant } from './participants.js';
 import { answeringVotersOf, missingQuorumOf } from './quorum-checks.js';
 import { isUserId, resultOf } from '../receipts/receipts.js';
-import { repeatOf, sumsAsGiven } from '../receipts/repeats.js';
+import { refusalOf, repeatOf, sumsAsGiven } from '../receipts/repeats.js';
 import { eachPartition } from './resolver.js';
 import { failAsWrite } from '../paxos/round-failure.js';
 import { SERIAL_LIMITS } from '../serial-limits.js';
@@ -25,8 +27,6 @@ import type { SerialMetrics } from '../serial-metrics.js';
 interface TransactionEnd {
   readonly effect: Effect;
   readonly acks: readonly string[];
-  /** No other copy of the call can end in another way. */
-  readonly isFinal: boolean;
 }
 
 /** The end of a call's last attempt, and when that attempt began. */
@@ -37,18 +37,17 @@ interface LastAttempt {
 
 /** Coordinates transactions across partitions. TRANSACTIONS.md has the argument. */
 export class TransactionCoordinator {
+  readonly roles: RoleChooser;
   readonly #parts: AttemptParts;
   readonly #counters: SerialMetrics['transactions'];
   readonly #copies = new CallCopies<TransactionEnd>();
-  /** How often each partition took part, in this period and the one before. */
-  #uses = [new Map<string, number>(), new Map<string, number>()] as const;
-  #usesSinceMs = 0;
   /** Until this monotonic time, no decider is trusted to have a quorum. */
   #doubtsUntilMs = 0;
 
   constructor(parts: AttemptParts, counters: SerialMetrics['transactions']) {
     this.#parts = parts;
     this.#counters = counters;
+    this.roles = new RoleChooser(parts.context.clock);
   }
 
   /** @param anchor the partition that keeps the receipt @throws KvError */
@@ -58,7 +57,10 @@ export class TransactionCoordinator {
       ' ',
     );
     return this.#copies.run(name, task.deadlineMs, (earlier) =>
-      earlier?.isFinal === true ? Promise.resolve(earlier) : this.#transact(task, write, anchor),
+      earlier !== undefined &&
+      (earlier.effect.kind !== 'refused' || earlier.effect.error.isFinal === true)
+        ? Promise.resolve(earlier)
+        : this.#transact(task, write, anchor),
     );
   }
 
@@ -66,46 +68,68 @@ export class TransactionCoordinator {
     const { writes, id, firstVersion, turn } = write;
     const { end, fromMs } = await this.run({
       participants: participantsOf(write, anchor),
-      age: turn ?? firstVersion,
+      age: this.ageOf(write),
       turn,
-      keysOnly: false,
       write: writes.length > 0 || isUserId(id) ? write : undefined,
       ...task,
     });
-    if (end.kind === 'repeated')
-      return { effect: repeatOf(write, end.receipt), acks: end.acks, isFinal: true };
+    if (end.kind === 'repeated') return { effect: repeatOf(write, end.receipt), acks: end.acks };
     const { result } = resultOf(end.receipt, firstVersion);
     const { version } = end.receipt;
     const untilMs = (fromMs ?? this.#parts.context.expiry.latestMs()) + SERIAL_LIMITS.userIdMs;
     const isRefused = result instanceof KvError;
     this.#counters[isRefused ? 'refused' : 'committed'].inc();
     const effect: Effect = isRefused
-      ? { kind: 'refused', error: result }
+      ? refusalOf(write, result)
       : { kind: 'written', version, sums: sumsAsGiven(write, result), untilMs, isRepeat: false };
-    return { effect, acks: end.acks, isFinal: !isRefused || write.isRetry || writes.length === 0 };
+    return { effect, acks: end.acks };
   }
 
-  /** Makes attempts until one is not aborted. @throws KvError */
+  /**
+   * A call is as old as its arrival here, whatever its client's clock says. With a turn, it must be older
+   * than the calls that wait for that turn, which may hold its other keys. A turn with the time 0
+   * marks a call that cancels a copy of itself, and so goes first.
+   */
+  ageOf({ turn }: Write): Version {
+    const now = this.#parts.context.hlc.issue('order');
+    if (turn === undefined) return now;
+    return { ...now, ms: turn.ms === 0 ? 0 : now.ms - LIMITS.clientTotalMs };
+  }
+
+  /** Makes attempts until one is neither aborted nor declined. @throws KvError */
   async run(call: CrossCall): Promise<LastAttempt> {
-    const { clock, hlc, expiry } = this.#parts.context;
-    const { participants, age, deadlineMs } = call;
-    const decider = this.#deciderOf(call);
-    const anchor = this.anchorOf(call, decider);
-    const firstMs = SERIAL_LIMITS.holdMs + SERIAL_LIMITS.holdMsPerPartition * participants.length;
+    const { context } = this.#parts;
+    const { clock, hlc, expiry } = context;
+    const { namespace, participants, write, turn, deadlineMs } = call;
+    this.roles.count(call);
+    // A call with a turn is the only one on its keys, so it would be alone in its batch.
+    let mayBorrow = turn === undefined && hasFeature(context, 'sharedLocks');
     let passedMs = 0;
     // A client's retry or hedge must not start again with a `holdMs` that has proved too short.
-    for (let wantedMs = Math.max(firstMs, hlc.read().ms - age.ms); ; wantedMs *= 2) {
-      await this.checkQuorums(call, participants, decider);
+    let wantedMs = Math.max(
+      SERIAL_LIMITS.holdMs + SERIAL_LIMITS.holdMsPerPartition * participants.length,
+      write?.isRetry === true ? hlc.read().ms - write.firstVersion.ms : 0,
+    );
+    for (;;) {
+      const roles = this.roles.rolesOf(call, mayBorrow);
+      await this.checkQuorums(call, participants, roles.decider);
       const leftMs = deadlineMs - clock.monotonicMs();
       const holdMs = Math.max(0, Math.floor(Math.min(wantedMs, leftMs / 2)));
       const fromMs = expiry.isUnconfirmed() ? undefined : expiry.latestMs();
-      const plan = { anchor, decider, holdMs, fromMs, passedMs };
-      const end = await new TransactionAttempt(this.#parts, call, plan)
-        .run()
-        .catch(this.#noteFailure);
-      if (end.kind !== 'aborted') return { end, fromMs };
-      this.#counters.aborted.inc();
-      passedMs = Math.max(passedMs, end.passedMs);
+      const plan = { anchor: this.anchorOf(call, roles.decider), holdMs, fromMs, passedMs, roles };
+      const attempt = new TransactionAttempt(this.#parts, call, plan);
+      const end = await attempt.run().catch(this.#noteFailure);
+      if (end.kind === 'ended' || end.kind === 'repeated') return { end, fromMs };
+      if (end.kind === 'declined') {
+        for (const [one, borrower] of attempt.busy)
+          this.roles.noteBusy(namespace, one.partition, borrower);
+        // Otherwise the decider has declined, because a loan has failed.
+        mayBorrow = attempt.busy.size > 0;
+      } else {
+        this.#counters.aborted.inc();
+        passedMs = Math.max(passedMs, end.passedMs);
+        wantedMs *= 2;
+      }
       if (deadlineMs - clock.monotonicMs() <= SERIAL_LIMITS.abortMs) throw contended();
     }
   }
@@ -149,35 +173,6 @@ export class TransactionCoordinator {
       this.#doubtsUntilMs = this.#parts.context.clock.monotonicMs() + SERIAL_LIMITS.doubtMs;
     throw error;
   };
-
-  /** Chooses the only participant that writes, or else the busiest, because the decider locks nothing. */
-  #deciderOf(call: CrossCall): Participant {
-    const { namespace, participants, write } = call;
-    // A function that wrote nothing stores only a cancellation, and the anchor needs no outcome for that.
-    if (write !== undefined && onlyReads(call)) return participants[0]!;
-    const busiest = this.#countUses(namespace, participants);
-    const writers = participants.filter(({ writes }) => writes.length > 0);
-    return writers.length === 1 ? writers[0]! : busiest;
-  }
-
-  /** Counts one use of each participant, and returns the first with the most recent uses. */
-  #countUses(namespace: number, participants: readonly Participant[]): Participant {
-    const nowMs = this.#parts.context.clock.monotonicMs();
-    const { periodMs, partitions } = SERIAL_LIMITS.uses;
-    if (nowMs - this.#usesSinceMs >= periodMs || this.#uses[0].size >= partitions)
-      [this.#uses, this.#usesSinceMs] = [[new Map(), this.#uses[0]], nowMs];
-    const [recent, earlier] = this.#uses;
-    let busiest = participants[0]!;
-    let maxUses = 0;
-    for (const participant of participants) {
-      const name = `${namespace} ${byteText(participant.partition)}`;
-      const count = (recent.get(name) ?? 0) + 1;
-      if (count > 1 || recent.size < partitions) recent.set(name, count);
-      const uses = count + (earlier.get(name) ?? 0);
-      if (uses > maxUses) [busiest, maxUses] = [participant, uses];
-    }
-    return busiest;
-  }
 }
 
 function contended(): KvError {

@@ -162,6 +162,11 @@ function facadeOf(router: Router): DataFacade {
       if (refusal !== undefined) throw refusal;
       return await router.scan({ ...request, caller: caller.routed }, remainingMs);
     },
+    lease: async (request, remainingMs, caller) => {
+      const refusal = router.leaveRefusal();
+      if (refusal !== undefined) throw refusal;
+      return await router.lease({ ...request, caller: caller.routed }, remainingMs);
+    },
     changes: async (request, remainingMs, { caller }) => {
       const refusal = router.leaveRefusal();
       if (refusal !== undefined) throw refusal;

@@ -31,8 +31,13 @@ interface MemtableView {
   readonly visible: VisibleBatches;
 }
 
+/** The memtables and tables of one moment, which stay readable until `release`. */
+interface Held extends HeldTables {
+  readonly views: readonly MemtableView[];
+}
+
 interface Iteration {
-  readonly held: HeldTables;
+  readonly held: Held;
   /** Settles when the page that is being read is complete. */
   reading: Promise<unknown>;
 }
@@ -86,8 +91,7 @@ export class LevelReader {
 
   async getMany(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]> {
     const { counts } = this.#parts.cache;
-    const views = this.#viewMemtables();
-    const held = this.#parts.tables.hold();
+    const held = this.#hold();
     const values: (Uint8Array | undefined)[] = [];
     let waiting: Promise<void>[] = [];
     try {
@@ -102,7 +106,7 @@ export class LevelReader {
           since = { keys: at, blocks: counts.blocks };
         }
         const bloomKey = { key: keys[at]!, hash: bloomHash(keys[at]!) };
-        const found = findIn(views, bloomKey) ?? held.set.find(bloomKey);
+        const found = findIn(held.views, bloomKey) ?? held.set.find(bloomKey);
         values.push(found instanceof Promise ? undefined : found?.value);
         if (found instanceof Promise)
           waiting.push(found.then((later) => void (values[at] = later?.value)));
@@ -120,9 +124,9 @@ export class LevelReader {
 
   iterate(range: KeyRange): AsyncIterable<StorageEntry> {
     const reverse = range.reverse === true;
-    const held = this.#parts.tables.hold();
+    const held = this.#hold();
     const cursors = [
-      ...this.#viewMemtables().map(({ memtable, visible }, age) =>
+      ...held.views.map(({ memtable, visible }, age) =>
         memtable.cursor({ reverse, rank: Number.MAX_SAFE_INTEGER - age, ...visible }),
       ),
       ...held.set.runs.map(({ tables }) => new TableCursor(tables, range)),
@@ -173,8 +177,16 @@ export class LevelReader {
     if (this.#iterations.delete(iteration)) iteration.held.release();
   }
 
-  #viewMemtables(): readonly MemtableView[] {
-    return this.#parts.memtables().map((memtable) => ({ memtable, visible: memtable.visible }));
+  #hold(): Held {
+    const memtables = this.#parts.memtables();
+    const tables = this.#parts.tables.hold();
+    for (const memtable of memtables) memtable.hold();
+    const views = memtables.map((memtable) => ({ memtable, visible: memtable.visible }));
+    const release = (): void => {
+      tables.release();
+      for (const memtable of memtables) memtable.release();
+    };
+    return { views, set: tables.set, release };
   }
 }
 

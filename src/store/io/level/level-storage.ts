@@ -24,7 +24,7 @@ import { flushLog } from './flush-log.js';
 import { failed, openError } from './level-errors.js';
 import { readLevels } from './level-figures.js';
 import { LevelReader } from './level-reader.js';
-import { Memtable } from './memtable.js';
+import { Memtable, SpareChunks } from './memtable.js';
 import { isShortage, outlastShortage } from './outlast-shortage.js';
 import { refuseDamagedWriteLog } from './tables/check-tables.js';
 import { LiveTables } from './tables/live-tables.js';
@@ -80,7 +80,8 @@ export class LevelStorage implements Storage {
   readonly #reader: LevelReader;
   #timer: NodeJS.Timeout | undefined;
   /** The first memtable takes the writes. The others are being flushed. */
-  #memtables: readonly Memtable[] = [new Memtable()];
+  #memtables: readonly Memtable[];
+  readonly #spare: SpareChunks;
   readonly #flushes = new TaskQueue();
   readonly #compactions = new TaskQueue();
   readonly #steps: CompactionSteps;
@@ -110,6 +111,8 @@ export class LevelStorage implements Storage {
     this.#tables = tables;
     this.#cache = cache;
     this.#flushBytes = options.writeBufferBytes * FLUSH_SHARE;
+    this.#spare = new SpareChunks(options.writeBufferBytes);
+    this.#memtables = [new Memtable(this.#spare)];
     const reserveMs = (options.reserveBytes ?? 0) / RESERVE_BYTES_PER_MS || Infinity;
     this.#refreshMs = Math.min(REFRESH_MS.min, Math.max(SOONEST_REFRESH_MS, reserveMs));
     this.#writes = new WriteBuffer({
@@ -319,7 +322,7 @@ export class LevelStorage implements Storage {
     if (this.#stopped !== undefined) throw this.#stopped;
     const frozen = this.#memtables;
     const submitted = this.#writes.submit();
-    this.#memtables = [new Memtable(), ...frozen];
+    this.#memtables = [new Memtable(this.#spare), ...frozen];
     // If this flush fails, the next one covers these memtables too.
     await this.#flushes.run(async () => {
       await submitted;
@@ -342,6 +345,7 @@ export class LevelStorage implements Storage {
         });
         await this.#refresh();
       }
+      for (const memtable of this.#memtables) if (frozen.includes(memtable)) memtable.release();
       this.#memtables = this.#memtables.filter((memtable) => !frozen.includes(memtable));
       // Writers wait for the flush, so they cannot outrun these compactions.
       await this.#steps.forestall();

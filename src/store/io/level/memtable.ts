@@ -1,4 +1,5 @@
 import type { BatchOperation } from '../../../env/storage.js';
+import { assert } from '../../../stdx/assert.js';
 import { copyOf, type Cursor, type FoundEntry } from './cursor.js';
 import { bloomHash, type BloomKey } from './tables/bloom-filter.js';
 
@@ -30,13 +31,38 @@ export interface VisibleBatches {
   readonly hidden: readonly number[];
 }
 
+/** The chunks of earlier memtables. New ones would soon cause a full garbage collection (ADR 0015). */
+export class SpareChunks {
+  readonly #chunks: Int32Array[] = [];
+  readonly #maxChunks: number;
+
+  constructor(maxBytes: number) {
+    this.#maxChunks = maxBytes / (4 * CHUNK_WORDS);
+  }
+
+  /** Returns zeros. A value that is larger than a chunk gets a longer chunk of its own. */
+  take(words: number): Int32Array {
+    if (words > CHUNK_WORDS) return new Int32Array(words);
+    return this.#chunks.pop()?.fill(0) ?? new Int32Array(CHUNK_WORDS);
+  }
+
+  give(chunk: Int32Array): void {
+    if (chunk.length === CHUNK_WORDS && this.#chunks.length < this.#maxChunks)
+      this.#chunks.push(chunk);
+  }
+}
+
 /**
  * The writes that are not yet in LevelDB's tables, as a skip list that keeps every version. A hash
  * table over its nodes serves lookups and overwrites, so new nodes join the list later, in bulk.
  *
  * It lives in typed arrays, so its size does not lengthen garbage collections.
+ *
+ * **Its chunks go to a later memtable when its last holder releases it.** Its creator is the first
+ * holder. Any other code that uses it across an await must `hold` it, and only copies of its bytes may be kept.
  */
 export class Memtable {
+  readonly #spare: SpareChunks;
   readonly #words: Int32Array[] = [];
   readonly #bytes: Uint8Array[] = [];
   /** The last node before the sought key, on each level. */
@@ -54,9 +80,23 @@ export class Memtable {
   #heightSeed = 1;
   #sizeBytes = 0;
   #visible: VisibleBatches = { last: 0, hidden: [] };
+  #holders = 1;
 
-  constructor() {
+  constructor(spare: SpareChunks) {
+    this.#spare = spare;
     this.#allocate(LINKS + MAX_HEIGHT);
+  }
+
+  hold(): void {
+    assert(this.#holders > 0, 'a memtable is held before it loses its chunks');
+    this.#holders += 1;
+  }
+
+  /** After the last release, a stray reader throws. It cannot see the bytes of another memtable. */
+  release(): void {
+    if (--this.#holders > 0) return;
+    this.#bytes.length = 0;
+    for (const chunk of this.#words.splice(0)) this.#spare.give(chunk);
   }
 
   get sizeBytes(): number {
@@ -68,7 +108,7 @@ export class Memtable {
     return this.#sizeBytes - this.#takenBytes;
   }
 
-  /** Visits each key that changed since the last call, with its newest value, even if hidden. */
+  /** Visits each key that changed since the last call, with its newest value, even if hidden. Both are views. */
   takeChanges(visit: (key: Uint8Array, value: Uint8Array | undefined) => void): void {
     const changed = this.#changed;
     this.#changed = [];
@@ -297,10 +337,9 @@ export class Memtable {
     this.#words[address >>> OFFSET_BITS]![(address & OFFSET_MASK) + field] = word;
   }
 
-  /** A value that is larger than a chunk gets a longer chunk of its own. */
   #allocate(words: number): number {
     if (this.#usedWords + words > CHUNK_WORDS) {
-      const chunk = new Int32Array(Math.max(CHUNK_WORDS, words));
+      const chunk = this.#spare.take(words);
       this.#words.push(chunk);
       this.#bytes.push(new Uint8Array(chunk.buffer));
       this.#usedWords = 0;

@@ -68,6 +68,8 @@ type CollectorFigures = Pick<
 const NO_ROOM =
   'too little free space to compress or decompress the remaining values: make room, or move backups off the data disk';
 const WRITES_AT_ONCE = 4;
+/** A buffer that a large value has grown beyond this is not kept for the next turn. */
+const SPARE_BYTES = 1024 * 1024;
 /** An idle collector measures the free space again when the log has taken this share of it. */
 const UNMEASURED_SHARE = 1 / 16;
 /** If the moves take more than expected, they stop at this share of the free space, and a later turn does the rest. */
@@ -101,6 +103,8 @@ export class Collector {
   readonly #throttle: WriteThrottle;
   readonly #pacer: Pacer;
   readonly #bitmaps = new SpareBuffer();
+  readonly #window = new SpareBuffer();
+  readonly #spares: SpareBuffer[] = [];
   #sleeping: PromiseWithResolvers<void> | undefined;
   #wakeAt = { garbageBytes: 0, logBytes: 0, ms: 0 };
   #isThrottling = false;
@@ -255,6 +259,7 @@ export class Collector {
       else await this.#sleep();
     } finally {
       account.work.borrowedBytes = account.work.comingBytes = 0;
+      for (const spare of [this.#window, ...this.#spares]) spare.dropAbove(SPARE_BYTES);
     }
   }
 
@@ -325,7 +330,7 @@ export class Collector {
   #scanOf(victim: Segment): SegmentScan {
     const { files, limits, keyFiles } = this.#parts;
     const keyFileBytes = keyFiles.lengthOf(victim.number);
-    return { files, limits, victim, keyFileBytes, pacer: this.#pacer };
+    return { files, limits, victim, keyFileBytes, pacer: this.#pacer, spare: this.#window };
   }
 
   /**
@@ -360,6 +365,7 @@ export class Collector {
       ...this.#parts,
       ...this.#scanOf(victim),
       bitmaps: this.#bitmaps,
+      spares: this.#spares,
       growthBytes: this.pressure.growthBytes - victim.liveBytes,
       oldest: table.all()[0]!.number,
       gapBefore: gapBefore(),

@@ -53,6 +53,11 @@ export type Pass<Result> = AsyncGenerator<EvacuationStep, Result, undefined>;
 export interface EvacuationParts extends SegmentScan {
   readonly index: Storage;
   readonly bitmaps: SpareBuffer;
+  /**
+   * For the values of steps, in all evacuations (ADR 0015). A step owns its buffer until `release`,
+   * so the buffer of a step that was never written is not reused.
+   */
+  readonly spares: SpareBuffer[];
   /** Returns a record's location if that needs no lookup. */
   readonly knownPlace: (key: Uint8Array) => KnownPlace | undefined;
   readonly compression: Pick<Compression, 'wants' | 'converted'>;
@@ -107,8 +112,6 @@ export class Evacuation {
   readonly #marksPastEnd = new Set<number>();
   /** One bit per key hash, set for the keys that frames have changed. Undefined after `end`. */
   #changed: Uint8Array | undefined;
-  /** For the values of steps. New buffers would cause a full collection every few seconds (ADR 0015). */
-  readonly #spares: SpareBuffer[] = [];
   #isMoving = false;
   #unmarkedBytes: number;
 
@@ -264,7 +267,7 @@ export class Evacuation {
     moved: Moved,
   ): Promise<EvacuationStep> {
     const moves: Move[] = [];
-    const spare = this.#spares.pop() ?? new SpareBuffer();
+    const spare = this.#parts.spares.pop() ?? new SpareBuffer();
     const values = spare.take(records.reduce((sum, { place }) => sum + place.length, 0));
     let at = 0;
     let movedBytes = 0;
@@ -285,7 +288,7 @@ export class Evacuation {
     }
     const release = (): void => {
       spare.give(values);
-      this.#spares.push(spare);
+      this.#parts.spares.push(spare);
     };
     const operations = removals.filter(this.#isNeeded);
     return { moves, operations, movedBytes, scannedBytes: bytes, release };

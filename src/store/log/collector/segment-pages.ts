@@ -1,6 +1,6 @@
 import type { LogFolder } from '../../../env/storage.js';
 import type { Pacer } from '../../../pacing/pacer.js';
-import { SpareBuffer } from '../../../stdx/spare-buffer.js';
+import type { SpareBuffer } from '../../../stdx/spare-buffer.js';
 import { frameEntries, isShared, type FrameOperation, type Origin } from '../frame.js';
 import { plainLength, type Place } from '../index-entry.js';
 import type { LogLimits } from '../log-limits.js';
@@ -19,6 +19,8 @@ export interface SegmentScan {
   readonly pacer: Pick<Pacer, 'step'>;
   readonly victim: Segment;
   readonly keyFileBytes: number;
+  /** The window of `valuesOf`. All scans share it, because the collector runs one at a time. */
+  readonly spare: SpareBuffer;
 }
 
 /** A value in the segment, live or not. */
@@ -48,8 +50,7 @@ function readerOf(files: Files, victim: Segment, lookBack = files): SegmentReade
 /** Reads a segment's values. It reuses its window, so a value is valid only until the next call. */
 export type SegmentValues = Pick<SegmentReader, 'valueAt'>;
 
-export function valuesOf({ files, victim }: SegmentScan): SegmentValues {
-  const spare = new SpareBuffer();
+export function valuesOf({ files, victim, spare }: SegmentScan): SegmentValues {
   const read: LogFolder['read'] = async (name, position, length) => {
     const window = spare.take(length);
     spare.give(window);

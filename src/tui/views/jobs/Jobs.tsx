@@ -75,7 +75,9 @@ function Summary({ state, tick: { status } }: ViewProps): ReactNode {
   const { plan, staged, nodes } = status;
   const rows = allJobs(facts);
   const running = rows.filter(isRunning);
-  const others = running.filter(({ of }) => of.kind === 'job').length;
+  const jobs = running.flatMap(({ of }) => (of.kind === 'job' ? of.job : []));
+  const snapshots = jobs.filter(({ kind }) => kind === 'snapshot').length;
+  const others = jobs.length - snapshots;
   const rates = running.flatMap(({ rate }) => rate ?? []);
   const silent = nodes
     .filter(({ name, report }) => !report || Boolean(facts.jobs.byNode.get(name)?.problem))
@@ -96,6 +98,7 @@ function Summary({ state, tick: { status } }: ViewProps): ReactNode {
         </Text>
       )}
       {others > 0 && <Text role="info">{countOf(others, plan ? 'other job' : 'job')} running</Text>}
+      {snapshots > 0 && <Text role="info">{countOf(snapshots, 'snapshot')} open</Text>}
       {silent.length > 0 && (
         <Text role="dim">no job status from {namesText(silent, { max: 4 })}</Text>
       )}

@@ -88,7 +88,6 @@ function Members({ status }: Pick<VerdictProps, 'status'>): ReactNode {
 function Ranges({ status, width }: VerdictProps): ReactNode {
   const glyphs = useGlyphs();
   const { total, full, degraded, noQuorum, readOnly } = status.ranges;
-  const mayMissMore = status.effectiveReplication > 3 || verdictRows(status) > 2;
   const cells = Math.min(40, width - TEXT_CELLS);
   const parts = [
     { size: full, text: glyphs.full, role: 'ok' },
@@ -99,10 +98,8 @@ function Ranges({ status, width }: VerdictProps): ReactNode {
     <Fitting>
       <Text>
         ranges {total}: <Text role={full === total ? 'ok' : undefined}>{full} full</Text>,{' '}
-        <Text role={degraded > 0 ? 'warn' : 'dim'}>
-          {degraded} missing {mayMissMore ? 'copies' : '1 copy'}
-        </Text>
-        , <Text role={noQuorum + readOnly > 0 ? 'bad' : 'dim'}>{unservedText(status)}</Text>
+        <Text role={degraded > 0 ? 'warn' : 'dim'}>{degraded} degraded</Text>,{' '}
+        <Text role={noQuorum + readOnly > 0 ? 'bad' : 'dim'}>{unservedText(status)}</Text>
       </Text>
       <Text>load {formatSize(status.loadBytes)}</Text>
       <Text>rf {status.replicationFactor}</Text>

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { KvManyError } from '../../../../src/client/operations/many-keys.js';
 import { KvError } from '../../../../src/core/errors.js';
 import { utf8Decode, utf8Encode } from '../../../../src/stdx/bytes.js';
-import { responseAsStore, ScriptedNodes } from '../scripted-nodes.js';
+import { responseAsStore, ScriptedNodes, viewOf } from '../scripted-nodes.js';
 
 /** Bypasses type checks, like a plain JavaScript caller. */
 const untyped = (value: unknown): never => value as never;
@@ -10,12 +10,15 @@ const untyped = (value: unknown): never => value as never;
 /** Nodes that act as an in-memory store but reject keys starting with `bad`. */
 function storeIn(values: Map<string, Uint8Array>): ScriptedNodes {
   const response = responseAsStore(values);
-  return new ScriptedNodes((request) => {
-    const key = utf8Decode(request.request.key);
-    return key.startsWith('bad')
-      ? new KvError('KV_KEY_INVALID', `${key} is refused`)
-      : response(request);
-  });
+  return new ScriptedNodes(
+    (request) => {
+      const key = utf8Decode(request.request.key);
+      return key.startsWith('bad')
+        ? new KvError('KV_KEY_INVALID', `${key} is refused`)
+        : response(request);
+    },
+    { describe: (node) => viewOf(node, ['n1', 'n2']) },
+  );
 }
 
 describe('many keys in one call', () => {

@@ -141,6 +141,37 @@ describe('kv job', () => {
   });
 });
 
+describe('a snapshot', () => {
+  const row = { id: 'snapshot-0a1b2c3d4e5f', namespace: 'bank', timeMs: 0, ageMs: 75_000 };
+  const withSnapshot = (): Partial<ClientConnection> => {
+    const snapshots = { rows: [{ ...row, keptBytes: 1024 }] };
+    const nodes = healthyStatus.nodes.map((one) => ({
+      ...one,
+      report: one.report && { ...one.report, snapshots },
+    }));
+    return { ...nodesWith(), status: async () => ({ ...status, nodes: nodes.slice(0, 2) }) };
+  };
+
+  it('is listed once with its space on all nodes, and keeps no script waiting', async () => {
+    const list = async (...argv: string[]): Promise<string> =>
+      (await runCommand(JobList, argv, { nodes: withSnapshot() })).stdout;
+    expect(await list()).toMatch(/^snapshot-0a1b2c3d4e5f +bank .* 1m ?15s +2.0 KiB$/m);
+    expect(JSON.parse(await list('--json'))).toMatchObject({
+      result: { snapshots: [{ ...row, keptBytes: 2048 }] },
+    });
+    expect(await list('-q')).not.toContain('snapshot');
+    expect(await resultOf(JobList, [])).toMatchObject({ snapshots: [] });
+  });
+
+  it('is ended by a cancellation', async () => {
+    const endSnapshot = vi.fn(async () => ({ isFound: true }));
+    const nodes = { ...withSnapshot(), endSnapshot };
+    expect((await runCommand(JobCancel, [row.id], { nodes })).stdout).toContain('cancelled');
+    expect(endSnapshot.mock.calls).toMatchObject([[{ id: row.id }, expect.any(Number)]]);
+    expect(await runCommand(JobCancel, ['snapshot-ffff'], { nodes })).toMatchObject({ exit: 2 });
+  });
+});
+
 it("does not list a restart's lock among the namespaces", async () => {
   const { stdout } = await runCommand(NamespaceList, [], { nodes: nodesWith() });
   expect(stdout).toContain('orders');

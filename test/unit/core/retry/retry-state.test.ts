@@ -1,7 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { KvError } from '../../../../src/core/errors.js';
+import { attemptMsOf, type ClientRequest } from '../../../../src/core/operations.js';
 import { RetryBudget } from '../../../../src/core/retry/retry-budget.js';
 import { RetryState, type RestampRules } from '../../../../src/core/retry/retry-state.js';
+import { decodeError, encodeError } from '../../../../src/rpc/wire/error-message.js';
 import { SeededRandom } from '../../../../src/sim/seeded-random.js';
 
 const NEWER = { ms: 1_000, logical: 0, writerHi: 1, writerLo: 1 };
@@ -18,7 +20,11 @@ const PUT = {
 } as const;
 
 /** Returns a function that fails an attempt, and lets the delay of the next one pass. */
-function failing(rules: Partial<RestampRules> = {}, timeoutMs = 5_000) {
+function failing(
+  rules: Partial<RestampRules> = {},
+  timeoutMs = 5_000,
+  request: ClientRequest = { ttlMs: undefined, version: undefined, ...PUT },
+) {
   const state = new RetryState(
     {
       patience: 'patient',
@@ -27,7 +33,7 @@ function failing(rules: Partial<RestampRules> = {}, timeoutMs = 5_000) {
       modeOf: () => 'lww',
       ...rules,
     },
-    { ttlMs: undefined, version: undefined, ...PUT },
+    request,
     timeoutMs,
   );
   state.deadlineMs = timeoutMs;
@@ -36,7 +42,7 @@ function failing(rules: Partial<RestampRules> = {}, timeoutMs = 5_000) {
     state.record(error);
     const step = state.next(error, { nowMs, wallMs: NEWER.ms, tookMs });
     if ('delayMs' in step) nowMs += step.delayMs;
-    return { nowMs, final: state.finalError(error), ...step };
+    return { nowMs, state, final: state.finalError(error), ...step };
   };
 }
 
@@ -150,3 +156,59 @@ it('a read whose last attempt gets no reply still names the replicas that failed
     replicas,
   });
 });
+
+const TRANSACT = {
+  ...PUT,
+  kind: 'transact',
+  version: undefined,
+  id: undefined,
+  conditions: [],
+  writes: [],
+} as const;
+
+describe('a call that is the surplus of a line', () => {
+  const surplus = new KvError('KV_CONTENDED', 'too many wait', { reason: 'surplus' });
+
+  it('tries once more with all its time, which costs no token', () => {
+    const fail = failing({ budget: new RetryBudget(0) }, 5_000, TRANSACT);
+    const first = fail(surplus);
+    expect(first).toMatchObject({ kind: 'retry', delayMs: 0 });
+    expect(attemptMsOf(first.state.request)).toBe(Infinity);
+    expect(fail(surplus)).toMatchObject({
+      kind: 'give-up',
+      final: { code: 'KV_CONTENDED', outcome: 'not_applied' },
+    });
+  });
+
+  it('fails at once if its attempt had all its time', () => {
+    const turn = {
+      ...PUT,
+      kind: 'snapshot',
+      keys: [BYTES],
+      keysOnly: false,
+      turn: { age: NEWER, holdMs: 100 },
+    } as const;
+    expect(failing({}, 5_000, turn)(surplus).kind).toBe('give-up');
+    expect(failing({}, 1_000, TRANSACT)(surplus).kind).toBe('give-up');
+  });
+
+  it('keeps trying while an earlier attempt may have applied', () => {
+    const fail = failing({}, 5_000, TRANSACT);
+    fail(SILENCE);
+    expect([fail(surplus).kind, fail(surplus).kind]).toEqual(['retry', 'retry']);
+  });
+});
+
+it.each([
+  [true, false, true],
+  [false, true, false],
+  [undefined, true, true],
+  [undefined, false, false],
+])(
+  'a refusal with isFinal %s, of a request with isRetry %s, is final: %s',
+  (isFinal, isRetry, wanted) => {
+    const refusal = decodeError(encodeError(new KvError('KV_CONDITION_FAILED', 'no', { isFinal })));
+    const { state } = failing({}, 5_000, TRANSACT)(SILENCE);
+    expect(state.isFinal({ ...TRANSACT, isRetry }, refusal)).toBe(wanted);
+  },
+);

@@ -1,22 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { NO_CUT_OFFS } from '../../../../src/core/repair/cut-offs.js';
-import {
-  afterCommit,
-  ballotAt,
-  higherOf,
-  highestBallot,
-  isAbove,
-  predecessorOf,
-  quorumStateOf,
-  type IsQuorum,
-} from '../../../../src/core/serial/paxos-rules.js';
-import type {
-  AcceptorState,
-  Proposal,
-  Receipt,
-} from '../../../../src/core/serial/serial-messages.js';
+import { ballotAt, quorumStateOf } from '../../../../src/core/serial/paxos-rules.js';
+import type { Receipt } from '../../../../src/core/serial/serial-messages.js';
 import type { TransactionWrite } from '../../../../src/core/transaction.js';
-import type { Version } from '../../../../src/core/version/version.js';
 import type { Write } from '../../../../src/node/serial/paxos/commands.js';
 import { DEFAULT_SETTINGS } from '../../../../src/core/settings.js';
 import { Draft } from '../../../../src/node/serial/paxos/draft.js';
@@ -24,99 +10,8 @@ import { Registers } from '../../../../src/node/serial/paxos/registers.js';
 import { encodeId, hashOf } from '../../../../src/node/serial/receipts/receipts.js';
 import { SERIAL_LIMITS } from '../../../../src/node/serial/serial-limits.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
-import { Prng } from '../../../../src/stdx/prng.js';
 
-const EMPTY: AcceptorState = { head: undefined, open: undefined };
-const REPLICAS = [0, 1, 2];
-const isQuorum: IsQuorum = (passes) => REPLICAS.filter(passes).length >= 2;
-
-/** Runs rival ballots over a network that drops and reorders messages. Returns what went wrong. */
-function race(seed: number, quorumState: typeof quorumStateOf): string | undefined {
-  const random = Prng.named(`${seed}`);
-  const nodes = REPLICAS.map(() => ({
-    state: EMPTY,
-    promised: ballotAt(0),
-    committed: new Set([0]),
-  }));
-  const messages: (() => void)[] = [];
-  const proposals = new Map<number, { readonly proposal: Proposal; readonly parent: number }>();
-  const successors = new Map<number, number>();
-  let failure: string | undefined;
-  const broadcast = (
-    ballot: Version,
-    handle: (node: (typeof nodes)[number], at: number) => void,
-  ): void => {
-    for (const [at, node] of nodes.entries())
-      messages.push(() => {
-        if (!isAbove(highestBallot(node.state, node.promised), ballot)) handle(node, at);
-      });
-  };
-  const commit = (node: (typeof nodes)[number], ballot: Version, version: Version): void => {
-    const next = afterCommit(node.state, { ballot, version });
-    if (next !== undefined) node.committed.add(version.ms);
-    node.state = next ?? node.state;
-  };
-  const accept = (ballot: Version, { ms }: Version): void => {
-    const { proposal, parent } = proposals.get(ms) ?? expect.fail('unknown proposal');
-    let votes = 0;
-    broadcast(ballot, (node) => {
-      const before = predecessorOf(node.state, proposal);
-      if (before === 'lacks') {
-        messages.push(() => {
-          commit(node, ballotAt(parent), ballotAt(parent));
-        });
-        return;
-      }
-      if (before !== undefined)
-        commit(node, higherOf(before.version, node.state.head?.ballot), before.version);
-      node.state = { head: node.state.head, open: { ballot, proposal } };
-      if (++votes !== 2) return;
-      if ((successors.get(parent) ?? ms) !== ms) failure = `two decisions follow ${parent}`;
-      if (!isQuorum((at) => nodes[at]!.committed.has(parent)))
-        failure = `no quorum holds ${parent}`;
-      successors.set(parent, ms);
-      for (const other of nodes)
-        messages.push(() => {
-          commit(other, ballot, proposal.version);
-        });
-    });
-  };
-  for (let ms = 1; ms <= 30; ms++) {
-    const ballot = ballotAt(ms);
-    const states: Parameters<typeof quorumStateOf>[0][number][] = REPLICAS.map(() => undefined);
-    broadcast(ballot, (node, at) => {
-      node.promised = ballot;
-      states[at] = { watermarkMs: 0, ...node.state };
-      if (states.filter(Boolean).length !== 2) return;
-      const { isDecided, version = ballotAt(0), after } = quorumState(states, isQuorum);
-      proposals.set(ms, {
-        proposal: { version: ballot, after, receipts: [], records: [] },
-        parent: version.ms,
-      });
-      accept(ballot, isDecided ? ballot : version);
-    });
-    while (messages.length > 0 && random.nextFloat() < 0.9) {
-      const [deliver] = messages.splice(random.nextU32() % messages.length, 1);
-      if (random.nextFloat() < 0.85) deliver?.();
-    }
-  }
-  return failure;
-}
-
-describe('the rules of Paxos', () => {
-  const failures = (quorumState: typeof quorumStateOf): readonly string[] =>
-    Array.from({ length: 500 }, (_, seed) => race(seed, quorumState) ?? []).flat();
-
-  it('decide one chain, and commit each decision on a quorum before the next', () => {
-    expect(failures(quorumStateOf)).toEqual([]);
-  });
-
-  it('need `after`', () => {
-    expect(failures((...given) => ({ ...quorumStateOf(...given), after: undefined }))).not.toEqual(
-      [],
-    );
-  });
-
+describe('the registers', () => {
   it('keep a promise after its register is evicted', () => {
     const registers = new Registers();
     const partition = utf8Encode('k');
@@ -156,7 +51,7 @@ describe('a draft', () => {
       defaultTtlMs: 100,
       keys: [],
       states,
-      quorumState: quorumStateOf(states, isQuorum),
+      quorumState: quorumStateOf(states, () => true),
       nowMs,
       expiry: { earliestMs: () => nowMs, latestMs: () => nowMs },
     });

@@ -62,9 +62,15 @@ const writes = [true, false].map((hasTtl) => ({
   hasTtl,
   originMs: 9,
 }));
+const appends = writes.map((one) => ({ ...one, isAppend: true }) as const);
+const shared = { ranges: [{ from: key, to: key }], loanIds: [receipt.id], isShared: true };
+const loans = [{ partition: key, version, changes: { records, receipts: [receipt] } }];
 const entries = {
-  intents: [{ ...holder, version, id: receipt.id, reads: [key], writes, report }],
-  outcomes: [outcome, { ...outcome, delayMs: 0 }],
+  intents: [
+    { ...holder, version, id: receipt.id, reads: [key], writes, report },
+    { ...holder, version, id: undefined, reads: [], writes: appends, report, ...shared },
+  ],
+  outcomes: [outcome, { ...outcome, delayMs: 0 }, { ...outcome, intents: loans }],
 };
 const lockTable = encodeLockTable(entries);
 const call = {
@@ -93,7 +99,17 @@ const snapshot = {
 const STEPS = [
   { kind: 'intend', ...holder, part, mayWound: true },
   {
+    kind: 'intend',
+    ...holder,
+    part,
+    mayWound: false,
+    mayDecline: true,
+    isShared: true,
+    loanIds: [key],
+  },
+  {
     kind: 'decide',
+    borrowed: [{ partition: key, part: { ...part, isOptimistic: true } }],
     attempt: version,
     age: ballot,
     part,
@@ -112,8 +128,12 @@ const STEPS = [
 ] as const;
 const STEP_RESULTS = [
   { kind: 'held', version, report, snapshot },
+  { kind: 'held', version, report, snapshot, receipts: [receipt], isAmendable: true },
+  { kind: 'ended', receipt, outcome, snapshot, acks: ['n1'], isAmendable: true },
   { kind: 'ended', receipt, outcome, snapshot, acks: ['n1'] },
   { kind: 'repeated', receipt, acks: ['n1'] },
+  { kind: 'held', version, report, snapshot, receipts: [receipt] },
+  { kind: 'declined', borrower: key },
   { kind: 'aborted', passedMs: 3 },
   { kind: 'lockTable', lockTable },
   { kind: 'claimed', anchor: key },
@@ -145,6 +165,7 @@ const REQUESTS: readonly SerialRequestBody[] = [
   },
   { kind: 'commits', commits: [{ partition: key, ballot, version }] },
   { kind: 'fetch', version },
+  { kind: 'amend', version, step: { kind: 'forget', attempt: ballot } },
   {
     kind: 'accept',
     ballot,
@@ -240,10 +261,16 @@ describe('serial messages', () => {
       expect(bytes.subarray(0, before.length)).toEqual(before);
       expect(bytes.length).toBeLessThanOrEqual(maxRequestBodyBytes(request));
     }
-    const page = { copies: [{ dataKey: range.gte, bytes: key, length: 70_000 }], until: range.lt };
-    const response = { page, ...RESPONSES[0]! };
-    expect(decodeReplyBody(encodeReplyBody(response).slice())).toEqual(response);
-    expect(encodeReplyBody(response).length).toBeLessThanOrEqual(maxReplyBodyBytes(response));
+    const live = { ...range, liveAtMs: 7, limit: 3, keys: [new Uint8Array(2_000)] };
+    const lookUp = { kind: 'inspect', keys: [], wantsValues: false, range: live } as const;
+    expect(decodeRequestBody(encodeRequestBody(lookUp).slice())).toEqual(lookUp);
+    expect(encodeRequestBody(lookUp).length).toBeLessThanOrEqual(maxRequestBodyBytes(lookUp));
+    const copies = [{ dataKey: range.gte, bytes: key, length: 70_000 }];
+    for (const omitted of [undefined, version]) {
+      const response = { page: { copies, until: range.lt, omitted }, ...RESPONSES[0]! };
+      expect(decodeReplyBody(encodeReplyBody(response).slice())).toEqual(response);
+      expect(encodeReplyBody(response).length).toBeLessThanOrEqual(maxReplyBodyBytes(response));
+    }
   });
 
   it('carry more than the shared buffer holds', () => {

@@ -24,6 +24,7 @@ it.each<readonly [field: string, condition: Partial<Condition>]>([
   ['value', { kind: 'version', version: BYTES, value: BYTES }],
   ['value', { kind: '==', operand: '1', value: BYTES }],
   ['operand', { kind: 'value', operand: '1' }],
+  ['range', { kind: 'absent', range: { prefix: key, from: EMPTY, to: EMPTY, keys: [] } }],
   ['origin_until_ms', { kind: 'absent', originUntilMs: 1 }],
 ])('a condition with a %s that its kind does not use is refused: %o', (field, fields) => {
   const condition = { key, kind: '', version: EMPTY, value: EMPTY, operand: '', ...fields };
@@ -43,6 +44,7 @@ it.each<readonly [field: string, write: Partial<Write>]>([
   ['never_expires', { kind: 'add', amount: '1', neverExpires: true }],
   ['never_expires', { kind: 'put', expiresAtMs: 1, neverExpires: true }],
   ['origin_ms', { kind: 'delete', originMs: 1 }],
+  ['origin_ms', { kind: 'append', originMs: 1 }],
 ])('a write with a %s that it cannot use is refused: %o', (field, fields) => {
   const write = { key, kind: '', value: EMPTY, amount: '', ...fields };
   expect(() => transactionFromMessage({ conditions: [], writes: [write] })).toThrow(

@@ -44,9 +44,28 @@ it.each([1, 31_000, 62_000])('each request keeps its records in frames of %i byt
   expect(bodiesIn(frames)).toEqual(bodies);
 });
 
+it.each([
+  [undefined, undefined],
+  [0, [plain.dataKey]],
+])('a request for a page keeps the time %s apart from none', (liveAtMs, keys) => {
+  const range = { runs: [{ from: 0, to: 1 }], gte: plain.dataKey, lt: plain.dataKey };
+  const filter = { prefix: plain.dataKey, tag: plain.dataKey, liveAtMs, sequence: liveAtMs, keys };
+  const page = {
+    kind: 'page',
+    content: 'heads',
+    limit: 1,
+    digestRuns: [],
+    ...range,
+    ...filter,
+  } as const;
+  expect(bodiesIn([frameOf(page)])).toEqual([page]);
+});
+
 it('the page of a scan is encoded as the .proto file describes it', () => {
   const copies = [{ dataKey: plain.dataKey, bytes: plain.record, length: 30_000 }];
-  const reply = { kind: 'paged', copies, until: plain.dataKey, restMs: 1.5, clockMs: 7 } as const;
+  const omitted = { ms: 5, logical: 1, writerHi: 2, writerLo: 3 };
+  const extent = { until: plain.dataKey, restMs: 1.5, clockMs: 7, omitted, sequence: 0 };
+  const reply = { kind: 'paged', copies, ...extent } as const;
   const writer = new ProtoWriter(64);
   new RepairCodec().writeReply(writer, { id: 3, reply });
   const frame = new Uint8Array(writer.finish());

@@ -12,7 +12,9 @@ const GENERATED = new URL('../../../../src/generated/kv/v1/', import.meta.url);
 const UNRECORDED = [
   // Audited as data, or as the method that they carry.
   ...['Session', 'Get', 'Exists', 'Put', 'Delete', 'Transact', 'Scan', 'Owners', 'Forward'],
-  'Changes',
+  ...['Changes', 'ReadKeys', 'ReadRange', 'Commit'],
+  // They only read, and `EndSnapshot` is how an operator ends that of another.
+  ...['GetMany', 'OpenSnapshot', 'RenewSnapshot', 'CloseSnapshot'],
   'Settings',
   ...['Describe', 'Tick', 'Watch', 'Audit', 'ChangeAudit', 'WhoAmI', 'ListUsers', 'ListIds'],
   // A router's own calls. A failed login is audited as one.

@@ -2,10 +2,9 @@ import { describe, expect, it } from 'vitest';
 import {
   auditProblems,
   bookProblems,
-  readingProblems,
   type Counters,
-  type Transfer,
 } from '../../../../src/sim/bank/check-books.js';
+import type { Transfer } from '../../../../src/sim/bank/transfer.js';
 
 const counters = (values: Record<string, number>): Counters => new Map(Object.entries(values));
 
@@ -20,11 +19,15 @@ describe('an audit', () => {
 });
 
 describe('the final books', () => {
+  const paying = (marker: string, amount: number, outcome: Transfer['outcome']): Transfer => {
+    const writes = [
+      { kind: 'add', key: 'merchant', amount: -amount },
+      { kind: 'add', key: 'ann', amount },
+    ] as const;
+    return { marker, tests: [], writes, id: 'p', startMs: 0, lowestWallMs: 0, outcome };
+  };
   const problemsOf = (outcome: Transfer['outcome'], final: Record<string, number>): string[] => [
-    ...bookProblems(
-      [{ marker: 't', from: 'merchant', to: 'ann', amount: 5, startMs: 0, outcome }],
-      counters(final),
-    ),
+    ...bookProblems([{ ...paying('t', 5, outcome), id: undefined }], counters(final)),
   ];
 
   it.each([
@@ -48,27 +51,8 @@ describe('the final books', () => {
   });
 
   it('have only one of the transfers that share an id', () => {
-    const terms = { from: 'merchant', to: 'ann', amount: 0, id: 'p', startMs: 0 };
-    const twins = ['t', 'u'].map((marker): Transfer => ({ marker, outcome: 'unknown', ...terms }));
+    const twins = ['t', 'u'].map((marker) => paying(marker, 0, 'unknown'));
     expect([...bookProblems(twins, counters({ t: 1 }))]).toEqual([]);
     expect([...bookProblems(twins, counters({ t: 1, u: 1 }))]).toHaveLength(1);
-  });
-});
-
-describe('a balance that is read from 10 to 20 ms', () => {
-  it.each([
-    [0, 5, [5]],
-    [0, 15, [0, 5]],
-    [15, 30, [0, 5]],
-    [0, Infinity, [0, 5]],
-    [25, 30, [0]],
-  ])('after a transfer of 5 from %d to %d ms may be %j', (startMs, appliedMs, right) => {
-    const terms = { marker: 't', from: 'merchant', to: 'ann', amount: 5 };
-    const transfer: Transfer = { startMs, appliedMs, outcome: 'applied', ...terms };
-    const isExplained = (ann: number): boolean => {
-      const reading = { balances: counters({ ann }), startMs: 10, endMs: 20 };
-      return [...readingProblems([reading], [transfer], counters({ t: 1 }))].length === 0;
-    };
-    expect([-5, 0, 5].filter(isExplained)).toEqual(right);
   });
 });

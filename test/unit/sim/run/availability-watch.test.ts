@@ -70,30 +70,36 @@ it('excuses a failed call only within the bounds of each excuse', async () => {
 interface Call extends CallKeys {
   readonly second: number;
   readonly tookMs?: number;
+  readonly isInRush?: boolean;
+  /** When its snapshot was opened. */
+  readonly sinceSecond?: number;
   readonly result?: TimedOperation['result'];
 }
 
 /** Returns the verdict on the last call of each row. Only the other calls' client is exempt. */
 async function verdictsOf(
   cluster: BootedCluster,
-  rows: readonly { dcs?: number; lines?: string; calls: readonly Call[] }[],
+  rows: readonly { dcs?: number; lines?: string; hasDelays?: boolean; calls: readonly Call[] }[],
 ): Promise<readonly string[]> {
   const { scheduler } = cluster;
   const world = worldOf(cluster, ['c1']);
   const common = { kind: 'call', namespace: 'default', key: 'k', level: 'quorum' };
-  const watches = rows.map(({ dcs = 1, lines = '', calls }) => {
+  const watches = rows.map(({ dcs = 1, lines = '', hasDelays = false, calls }) => {
     const watch = new AvailabilityWatch(world, dcs);
+    watch.hasDelays = hasDelays;
     watch.start(parseScenario(`nodes 5\n${lines}`).faults);
     watch.exempt.add('c2');
     for (const call of calls) {
       const { second, tookMs = 5_000, result = TIMEOUT } = call;
       const client = call === calls.at(-1) ? 'c1' : 'c2';
       const startMs = scheduler.nowMs() + second * 1000;
+      if (call.isInRush === true) watch.rushes.push({ startMs, endMs: startMs + tookMs });
       watch.ended({
         client,
         startMs,
         endMs: startMs + tookMs,
         result,
+        sinceMs: call.sinceSecond && scheduler.nowMs() + call.sinceSecond * 1000,
         ...needsOf(call),
         ...common,
       });
@@ -108,12 +114,26 @@ async function verdictsOf(
   });
 }
 
-it('excuses contention only across data centres, behind transactions that get through', async () => {
+it('excuses contention only where decisions are slow, behind transactions that get through', async () => {
   const waiter: Call = { second: 1, writes: ['a', 'b'] };
   const rival: Call = { second: 2, tookMs: 500, result: [], writes: ['b', 'c'] };
+  const rushing: Call = { ...waiter, isInRush: true };
+  const refused = new KvError('KV_CONTENDED', 'the line is too long');
+  const delayed = (...calls: Call[]) => ({ calls, hasDelays: true });
   const behind = (one: Call, last = waiter) => ({ dcs: 2, calls: [one, last] });
   const rows = [
     [behind(rival), 'far-contention'],
+    [behind(rival, { ...waiter, tookMs: 1_500, result: refused }), 'far-contention'],
+    [delayed(rival, rushing), 'slow-contention'],
+    [
+      delayed({ ...rival, second: 0.6 }, { ...rushing, tookMs: 500, result: refused }),
+      'slow-contention',
+    ],
+    [delayed({ ...rival, second: 1 }, rushing), 'violation'],
+    [delayed({ ...rival, second: 5 }, rushing), 'violation'],
+    [delayed({ ...rival, second: 0 }, waiter, rushing), 'violation'],
+    [{ calls: [rival, rushing] }, 'violation'],
+    [{ calls: [rival, waiter], hasDelays: true }, 'violation'],
     [{ ...behind(rival), dcs: 1 }, 'violation'],
     [{ dcs: 2, calls: [waiter] }, 'violation'],
     [behind({ ...rival, result: TIMEOUT }), 'violation'],
@@ -159,4 +179,30 @@ it('judges a call by its own keys, unless a transaction in mid-flight has locked
   const freed = { lines: `${cut(10, 5)}\n${cut(28, 20)}`, calls: [holder, read] };
   const cases = [...rows.map(([calls]) => ({ lines: cut(10, 40), calls })), freed];
   expect(await verdictsOf(cluster, cases)).toEqual([...rows.map(([, one]) => one), 'violation']);
+});
+
+it('judges a call that has outlasted the default timeout by its whole time', async () => {
+  const calls = [{ second: 5, tookMs: 10_000, reads: ['a'] }];
+  const rows = [{ calls }, { calls, lines: 'at 11s partition n1 | n2 | n3 for 10s' }];
+  const cluster = await BootedCluster.of(3, 1, withLittleUpkeep);
+  expect(await verdictsOf(cluster, rows)).toEqual(['violation', 'not judged']);
+});
+
+it('excuses the end of a snapshot only if no quorum has worked since it was opened', async () => {
+  const ended = new KvError('KV_SNAPSHOT_ENDED', 'the snapshot has ended');
+  const read: Call = { second: 20, sinceSecond: 5, reads: ['a'], result: ended };
+  const inTurn = 'at 6s hang-disk n1 for 2s\nat 10s hang-disk n2 for 2s';
+  const rows = [
+    [{ lines: inTurn, calls: [read] }, 'lost-snapshot'],
+    [{ lines: inTurn, calls: [{ ...read, result: TIMEOUT }] }, 'violation'],
+    [{ lines: inTurn, calls: [{ ...read, sinceSecond: 9 }] }, 'violation'],
+    [{ lines: 'at 6s crash n1 for 20s', calls: [read] }, 'violation'],
+    [{ calls: [read] }, 'violation'],
+  ] as const;
+  const cluster = await BootedCluster.of(3, 1, withLittleUpkeep);
+  const verdicts = await verdictsOf(
+    cluster,
+    rows.map(([row]) => row),
+  );
+  expect(verdicts).toEqual(rows.map(([, wanted]) => wanted));
 });

@@ -653,6 +653,7 @@ export interface HotCount {
   readonly writes: number;
   readonly limited: number;
   readonly load: number;
+  readonly waitMs: number;
 }
 
 /** The peers that a node cannot dial for one cause. The first fields are as in kv.v1.LinkFailure. */
@@ -1127,7 +1128,26 @@ export interface ScanPage {
    */
   readonly digestRuns: readonly Slots[];
   /** Reads down from `lt`, within one token. The reply covers [until, lt). Requires metadata format 12. */
-  readonly reverse?: boolean | undefined;
+  readonly reverse?:
+    | boolean
+    | undefined;
+  /** The replica may omit tombstones, and values that have expired by this time. */
+  readonly liveAtMs?:
+    | number
+    | undefined;
+  /** From an earlier reply of this replica. It omits no record that it has stored since. */
+  readonly sequence?:
+    | number
+    | undefined;
+  /** Asks only for the records of these data keys, dead or not. Sent only to a replica that has omitted some. */
+  readonly keys: readonly Uint8Array[];
+  /** Reads in this open snapshot. Requires metadata format 13. */
+  readonly snapshot?: PageSnapshot | undefined;
+}
+
+export interface PageSnapshot {
+  readonly id: number;
+  readonly cutMs: number;
 }
 
 export interface PagedCopy {
@@ -1141,12 +1161,18 @@ export interface PagedCopy {
 }
 
 export interface ScanPaged {
-  /** Every matching record and tombstone below the data key `until`. */
+  /** The matching records below the data key `until`. */
   readonly copies: readonly PagedCopy[];
   readonly until: Uint8Array;
   /** The pause that the replica wants before the next page. */
   readonly restMs: number;
   readonly clockMs: number;
+  /** Set if the replica has omitted dead records. None of them has a higher version. */
+  readonly omitted?:
+    | Uint8Array
+    | undefined;
+  /** In a serial namespace: the store's last durable batch before the replica read the page. */
+  readonly sequence?: number | undefined;
 }
 
 export interface RepairCompleted {
@@ -5510,7 +5536,7 @@ export const HotPeriod: MessageFns<HotPeriod> = {
 };
 
 function createBaseHotCount(): HotCount {
-  return { namespace: 0, key: new Uint8Array(0), isTag: false, reads: 0, writes: 0, limited: 0, load: 0 };
+  return { namespace: 0, key: new Uint8Array(0), isTag: false, reads: 0, writes: 0, limited: 0, load: 0, waitMs: 0 };
 }
 
 export const HotCount: MessageFns<HotCount> = {
@@ -5535,6 +5561,9 @@ export const HotCount: MessageFns<HotCount> = {
     }
     if (message.load !== 0) {
       writer.uint32(57).double(message.load);
+    }
+    if (message.waitMs !== 0) {
+      writer.uint32(65).double(message.waitMs);
     }
     return writer;
   },
@@ -5606,6 +5635,14 @@ export const HotCount: MessageFns<HotCount> = {
             }
 
             message.load = reader.double();
+            continue;
+          }
+          case 8: {
+            if (tag !== 65) {
+              break;
+            }
+
+            message.waitMs = reader.double();
             continue;
           }
         }
@@ -9423,6 +9460,10 @@ function createBaseScanPage(): ScanPage {
     limit: 0,
     digestRuns: [],
     reverse: undefined,
+    liveAtMs: undefined,
+    sequence: undefined,
+    keys: [],
+    snapshot: undefined,
   };
 }
 
@@ -9454,6 +9495,18 @@ export const ScanPage: MessageFns<ScanPage> = {
     }
     if (message.reverse !== undefined) {
       writer.uint32(72).bool(message.reverse);
+    }
+    if (message.liveAtMs !== undefined) {
+      writer.uint32(80).uint64(message.liveAtMs);
+    }
+    if (message.sequence !== undefined) {
+      writer.uint32(88).uint64(message.sequence);
+    }
+    for (const v of message.keys) {
+      writer.uint32(98).bytes(v!);
+    }
+    if (message.snapshot !== undefined) {
+      PageSnapshot.encode(message.snapshot, writer.uint32(106).fork()).join();
     }
     return writer;
   },
@@ -9543,6 +9596,95 @@ export const ScanPage: MessageFns<ScanPage> = {
             message.reverse = reader.bool();
             continue;
           }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.liveAtMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 11: {
+            if (tag !== 88) {
+              break;
+            }
+
+            message.sequence = longToNumber(reader.uint64());
+            continue;
+          }
+          case 12: {
+            if (tag !== 98) {
+              break;
+            }
+
+            message.keys.push(reader.bytes());
+            continue;
+          }
+          case 13: {
+            if (tag !== 106) {
+              break;
+            }
+
+            message.snapshot = PageSnapshot.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBasePageSnapshot(): PageSnapshot {
+  return { id: 0, cutMs: 0 };
+}
+
+export const PageSnapshot: MessageFns<PageSnapshot> = {
+  encode(message: PageSnapshot, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.id !== 0) {
+      writer.uint32(8).uint64(message.id);
+    }
+    if (message.cutMs !== 0) {
+      writer.uint32(16).uint64(message.cutMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PageSnapshot {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePageSnapshot() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.id = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.cutMs = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -9625,7 +9767,7 @@ export const PagedCopy: MessageFns<PagedCopy> = {
 };
 
 function createBaseScanPaged(): ScanPaged {
-  return { copies: [], until: new Uint8Array(0), restMs: 0, clockMs: 0 };
+  return { copies: [], until: new Uint8Array(0), restMs: 0, clockMs: 0, omitted: undefined, sequence: undefined };
 }
 
 export const ScanPaged: MessageFns<ScanPaged> = {
@@ -9641,6 +9783,12 @@ export const ScanPaged: MessageFns<ScanPaged> = {
     }
     if (message.clockMs !== 0) {
       writer.uint32(32).uint64(message.clockMs);
+    }
+    if (message.omitted !== undefined) {
+      writer.uint32(42).bytes(message.omitted);
+    }
+    if (message.sequence !== undefined) {
+      writer.uint32(48).uint64(message.sequence);
     }
     return writer;
   },
@@ -9688,6 +9836,22 @@ export const ScanPaged: MessageFns<ScanPaged> = {
             }
 
             message.clockMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.omitted = reader.bytes();
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.sequence = longToNumber(reader.uint64());
             continue;
           }
         }

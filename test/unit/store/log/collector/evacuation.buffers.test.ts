@@ -25,9 +25,11 @@ const LIMITS = {
 afterEach(() => vi.restoreAllMocks());
 
 /** Fills more than a segment with values of 10 KB, and overwrites every fourth. */
-async function written(): Promise<{ disk: MemoryDisk; content: Map<string, number> }> {
+async function written(
+  limits = LIMITS,
+): Promise<{ disk: MemoryDisk; content: Map<string, number> }> {
   const disk = new MemoryDisk();
-  const storage = await openLog(disk, { isStarted: false, limits: LIMITS });
+  const storage = await openLog(disk, { isStarted: false, limits });
   for (let n = 0; n < 1.25 * KEYS; n++) {
     const key = keyOf(`d${n < KEYS ? n : 4 * (n - KEYS)}`);
     await storage.write([{ type: 'put', key, value: valueOf(key, n, 10_000) }]);
@@ -69,6 +71,20 @@ it.each([false, true])('moved values reuse a few buffers; clients: %s', async (h
   const { movedBytes } = storage.logFigures();
   expect(movedBytes).toBeGreaterThan(4 * MIB);
   expect(newBytes).toBeLessThan(movedBytes / 2);
+  expect(await contentOf(storage)).toEqual(content);
+  await storage.close();
+});
+
+it('the values of many segments share the same few buffers', async () => {
+  const limits = { ...LIMITS, segmentBytes: { max: MIB / 2, min: MIB / 2 } };
+  const { disk, content } = await written(limits);
+  const storage = await openLog(watched(disk, new Set()), { limits });
+  const take = vi.spyOn(SpareBuffer.prototype, 'take');
+  await storage.reclaim(new AbortController().signal);
+  const buffers = new Set(take.mock.results.map(({ value }) => (value as Uint8Array).buffer));
+  const { freedSegments } = storage.logFigures();
+  expect(freedSegments).toBeGreaterThan(20);
+  expect(buffers.size).toBeLessThan(freedSegments);
   expect(await contentOf(storage)).toEqual(content);
   await storage.close();
 });
