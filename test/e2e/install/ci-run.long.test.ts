@@ -29,7 +29,7 @@ function project(): {
   write('.gitignore', '/.cache/\n');
   write('../shared/compat/all.mjs', '');
   for (const path of ['../bin/npm', '../bin/npx', '../bin/node']) write(path, TOOL);
-  for (const name of ['deploy', 'redis', 's3'])
+  for (const name of ['deploy', 'python', 'redis', 's3'])
     write(`scripts/install/install-${name}-tools.sh`, TOOL);
   const env = { HOME: home, PATH: `${home}/bin:${process.env['PATH'] ?? ''}` };
   const git = (line: string) => execFileSync('git', line.split(' '), { cwd, env, stdio: 'pipe' });
