@@ -1,17 +1,22 @@
-// A wallet in one serial namespace. docs/coding/modelling.md explains its keys.
+// The ledger of a marketplace, in one serial namespace. docs/coding/modelling.md explains its keys.
+import { crc32 } from 'node:zlib';
 
 /** A request that the bank turns down. It has changed nothing. */
 export class Refused extends Error {}
 
-const NAME = /^[\w.@-]{1,64}$/;
+/** Money enters and leaves through this account, so only its balance may be negative. */
+const CASH = 'cash';
+const FEES = 'fees';
+const LANES = 4;
 
-/** Keys sort as bytes, so numbers in them need a fixed width. */
-const numbered = (tag, number) => `{${tag}}:${String(number).padStart(16, '0')}`;
 const accountKey = (name) => `{account:${name}}`;
-const entryKey = (name, number) => numbered(`account:${name}`, number);
-const transferKey = (id) => `transfer:${id}`;
-const COUNT_KEY = '{accounts}';
-const listKey = (number) => numbered('accounts', number);
+const entriesOf = (name) => `${accountKey(name)}:entry:`;
+const fundsOf = (name) => `${accountKey(name)}:funds:`;
+const balanceKey = (name) => `${fundsOf(name)}balance`;
+const holdKey = ({ from, id }) => `${fundsOf(from)}hold:${id}`;
+const orderKey = (id) => `order:${id}`;
+const batchOf = (name) => `{batch:${name}}:`;
+const outboxOf = (lane) => `{outbox:${lane}}:`;
 
 /** Amounts are whole cents. After any `KvError`, it is safe to repeat the call. */
 export class Bank {
@@ -22,114 +27,207 @@ export class Bank {
     this.#kv = kv;
   }
 
-  /** Opens an account whose balance may fall to minus `overdraft`. Returns false if it was open. */
-  async open(name, { overdraft = 0 } = {}) {
+  /** Opens an account, unless it is open. `cash` and `fees` always are. */
+  async open(name) {
     checkName('an account', name);
-    checkNumber('an overdraft', overdraft, 0);
-    return await this.#kv.transaction(async (t) => {
-      const account = (await t.get(accountKey(name))).json();
-      if (account?.overdraft === overdraft) return false;
-      if (account !== undefined) throw new Refused(`${name} is open with another overdraft`);
-      const number = Number((await t.get(COUNT_KEY)).text() ?? 0) + 1;
-      t.put(COUNT_KEY, String(number));
-      t.put(listKey(number), name);
-      t.put(accountKey(name), JSON.stringify({ balance: 0, overdraft, entries: 0 }));
-      return true;
-    });
+    await this.#kv.put(accountKey(name), 'open');
   }
 
-  /** Moves money once for each `id`. Returns false if that transfer had been made before. */
-  async transfer({ id, from, to, amount }) {
-    checkName('an id', id);
-    checkNumber('an amount', amount, 1);
-    if (from === to) throw new Refused('a transfer needs two different accounts');
-    const order = JSON.stringify({ from, to, amount });
+  /** Moves money once for each id, and returns false for a repeat. The payee bears the fee. */
+  async pay(request) {
+    const order = orderOf(request);
     // kv runs this function again if another client changes what it has read.
     return await this.#kv.transaction(async (t) => {
-      const [earlier, payer, payee] = await Promise.all([
-        t.get(transferKey(id)),
-        accountOf(t, from),
-        accountOf(t, to),
-      ]);
-      if (earlier.text() === order) return false;
-      if (earlier.found) throw new Refused(`the id ${id} belongs to another transfer`);
-      if (payer.balance - amount < -payer.overdraft)
-        throw new Refused(`${from} has only ${payer.balance + payer.overdraft} to spend`);
-      const at = new Date().toISOString();
-      t.put(transferKey(id), order);
-      book(t, { name: from, account: payer }, { id, at, other: to, amount: -amount });
-      book(t, { name: to, account: payee }, { id, at, other: from, amount });
+      if (await isRepeat(t, order)) return false;
+      await book(t, order);
       return true;
     });
   }
 
-  async balance(name) {
-    return (await accountOf(this.#kv, name)).balance;
+  /** Like `pay`, but only sets the money aside. It is free again after `ttlMs`, unless it is captured. */
+  async hold({ ttlMs, ...request }) {
+    checkNumber("a hold's time", ttlMs, 1);
+    const order = { ...orderOf(request), ttlMs };
+    return await this.#kv.transaction(async (t) => {
+      if (await isRepeat(t, order)) return false;
+      await checkFunds(t, order.from, order.amount);
+      t.put(holdKey(order), String(order.amount), { ttlMs });
+      t.put(orderKey(order.id), JSON.stringify({ order, state: 'held' }));
+      return true;
+    });
   }
 
-  /** Returns the newest entries first. For the next page, pass the last `number` as `before`. */
-  async statement(name, { limit = 50, before = Number.MAX_SAFE_INTEGER } = {}) {
+  /** Pays what a hold has set aside. Returns false for a repeat. */
+  async capture(id) {
+    return await this.#kv.transaction(async (t) => {
+      const { order, state } = await storedOrder(t, id);
+      if (state !== 'held') return false;
+      if (!(await t.get(holdKey(order))).found) throw new Refused(`the hold ${id} has expired`);
+      t.delete(holdKey(order));
+      await book(t, order);
+      return true;
+    });
+  }
+
+  /** Reverses a payment and its fee with a new transfer. Returns false for a repeat. */
+  async undo(id) {
+    return await this.#kv.transaction(async (t) => {
+      const { order, state } = await storedOrder(t, id);
+      if (state === 'undone') return false;
+      if (state === 'held') throw new Refused(`${id} has not been paid`);
+      const legs = legsOf(order).map(([name, amount]) => [name, -amount]);
+      await transfer(t, { id: `undo:${id}`, legs, lane: laneOf(order) });
+      t.put(orderKey(id), JSON.stringify({ order, state: 'undone' }));
+      return true;
+    });
+  }
+
+  /** Returns the ids of a batch's payments, newest first, because one may have funded the next. */
+  async batch(name) {
+    checkName('a batch', name);
+    const ids = await Array.fromAsync(this.#kv.scan({ prefix: batchOf(name), reverse: true }));
+    if (ids.length === 0) throw new Refused(`there is no batch ${name}`);
+    return ids.map((id) => id.text());
+  }
+
+  /** Returns the balance, the sum of the holds, and the newest entries, all of one moment. */
+  async statement(name, { limit = 50 } = {}) {
+    checkName('an account', name);
     checkNumber('a limit', limit, 1);
-    checkNumber('the number of an entry', before, 1);
-    await accountOf(this.#kv, name);
-    const range = { from: entryKey(name, 0), to: entryKey(name, before) };
-    const entries = [];
-    for await (const entry of this.#kv.scan({ ...range, reverse: true, limit }))
-      entries.push(entry.json());
-    return entries;
+    await checkOpen(this.#kv, name);
+    return await this.#kv.transaction(async (t) => {
+      const account = emptyAccount();
+      // The funds sort after the entries. So one page usually has both, and needs no second read.
+      const range = { prefix: `${accountKey(name)}:`, reverse: true, pageSize: 100 };
+      for await (const stored of t.scan(range)) {
+        addTo(account, stored);
+        if (account.entries.length === limit) break;
+      }
+      return account;
+    });
   }
 
-  /**
-   * Checks, while transfers go on, that the balances add up to 0 and that each is the sum of its
-   * entries. Transfers may have to wait for its snapshot, so it suits up to about 1,000 accounts.
-   */
-  async audit() {
-    const readAccounts = async (t) => {
-      const count = Number((await t.get(COUNT_KEY)).text() ?? 0);
-      // The list only grows, so its first `count` names need not be part of the snapshot.
-      const names = [];
-      for await (const entry of this.#kv.scan({ from: listKey(0), to: listKey(count + 1) }))
-        names.push(entry.text());
-      return await Promise.all(
-        names.map(async (name) => ({ name, ...(await accountOf(t, name)) })),
-      );
-    };
-    const accounts = await this.#kv.transaction(readAccounts, { timeoutMs: 60_000 });
-    const problems = [];
-    const total = accounts.reduce((sum, { balance }) => sum + BigInt(balance), 0n);
-    if (total !== 0n) problems.push(`the balances add up to ${total}`);
-    for (const { name, balance, entries } of accounts) {
-      // Entries never change, so those up to the snapshot's count belong to its balance.
-      const range = { from: entryKey(name, 0), to: entryKey(name, entries + 1) };
-      let sum = 0;
-      for await (const entry of this.#kv.scan(range)) sum += entry.json().amount;
-      if (sum !== balance)
-        problems.push(`${name} has ${balance}, but its entries add up to ${sum}`);
+  /** Passes waiting transfers to `handle`, and returns how many. After a failure, it passes some again. */
+  async deliver(handle) {
+    let count = 0;
+    for (let lane = 0; lane < LANES; lane++) {
+      const events = await Array.fromAsync(this.#kv.scan({ prefix: outboxOf(lane), limit: 100 }));
+      for (const event of events) await handle(event.json());
+      await this.#kv.transaction((t) => {
+        for (const { key } of events) t.delete(key);
+      });
+      count += events.length;
     }
-    return { accounts: accounts.length, problems };
+    return count;
+  }
+
+  /** Checks all accounts at one moment, while payments go on. Returns the problems. */
+  async audit() {
+    await using snapshot = await this.#kv.snapshot();
+    const accounts = new Map();
+    for await (const stored of snapshot.scan({ prefix: '{account:' })) {
+      const [, name] = /:(.+)\}/.exec(stored.keyText());
+      const account = accounts.getOrInsert(name, { ...emptyAccount(), booked: 0n });
+      addTo(account, stored);
+      for (const { amount } of account.entries.splice(0)) account.booked += BigInt(amount);
+    }
+    const total = accounts.values().reduce((sum, { balance }) => sum + balance, 0n);
+    const problems = total === 0n ? [] : [`the balances add up to ${total}`];
+    for (const [name, { balance, held, booked }] of accounts) {
+      if (balance !== booked) problems.push(`${name} has ${balance}, but entries for ${booked}`);
+      if (balance < held && name !== CASH) problems.push(`${name} lacks ${held - balance}`);
+    }
+    return problems;
   }
 }
 
-/** Reads an account, with a client or in a transaction. */
-async function accountOf(reader, name) {
-  checkName('an account', name);
-  const account = (await reader.get(accountKey(name))).json();
-  if (account === undefined) throw new Refused(`there is no account ${name}`);
-  return account;
+/** Whether the bank has accepted this order before. Refuses unknown accounts, and a used id. */
+async function isRepeat(t, order) {
+  const [earlier] = await Promise.all([
+    t.get(orderKey(order.id)),
+    checkOpen(t, order.from),
+    checkOpen(t, order.to),
+  ]);
+  if (earlier.found && JSON.stringify(earlier.json().order) !== JSON.stringify(order))
+    throw new Refused(`the id ${order.id} belongs to another order`);
+  return earlier.found;
 }
 
-/** Changes a balance, and appends the entry that explains the change. */
-function book(t, { name, account }, entry) {
-  const [number, balance] = [account.entries + 1, account.balance + entry.amount];
-  if (!Number.isSafeInteger(balance))
-    throw new Refused(`the balance of ${name} would be too large`);
-  t.put(accountKey(name), JSON.stringify({ ...account, balance, entries: number }));
-  t.put(entryKey(name, number), JSON.stringify({ number, ...entry, balance }));
+async function book(t, order) {
+  await transfer(t, { id: order.id, legs: legsOf(order), lane: laneOf(order) });
+  t.put(orderKey(order.id), JSON.stringify({ order, state: 'paid' }));
+  if (order.batch !== undefined) t.append(batchOf(order.batch), order.id);
+}
+
+/** Reads only the balances that fall. So payments to one merchant never make each other run again. */
+async function transfer(t, { id, legs, lane }) {
+  for (const [name, amount] of legs) {
+    if (amount < 0) await checkFunds(t, name, -amount);
+    t.add(balanceKey(name), amount);
+    t.append(entriesOf(name), JSON.stringify({ id, amount }));
+  }
+  t.append(outboxOf(lane), JSON.stringify({ id, legs }));
+}
+
+/** What an order adds to each account. The legs add up to 0. */
+function legsOf({ from, to, amount, fee }) {
+  const legs = [
+    [from, -amount],
+    [to, amount - fee],
+    [FEES, fee],
+  ];
+  return legs.filter(([, cents]) => cents !== 0);
+}
+
+/** A payment and its undo share a lane, so the consumer gets them in that order. */
+const laneOf = ({ id }) => crc32(id) % LANES;
+
+const emptyAccount = () => ({ balance: 0n, held: 0n, entries: [] });
+
+/** Adds one of an account's keys to what is known of it. */
+function addTo(account, stored) {
+  const key = stored.keyText();
+  if (key.endsWith('}:funds:balance')) account.balance = BigInt(stored.text());
+  else if (key.includes('}:funds:hold:')) account.held += BigInt(stored.text());
+  else if (key.includes('}:entry:')) account.entries.push(stored.json());
+}
+
+/** The commit fails if the range has changed, so nobody can spend the same money twice. */
+async function checkFunds(t, name, amount) {
+  if (name === CASH) return;
+  const account = emptyAccount();
+  for await (const stored of t.scan({ prefix: fundsOf(name) })) addTo(account, stored);
+  const free = account.balance - account.held;
+  if (free < amount) throw new Refused(`${name} has only ${free} to spend`);
+}
+
+/** Transactions that only read a key share its lock. */
+async function checkOpen(reader, name) {
+  if (name !== CASH && name !== FEES && !(await reader.get(accountKey(name))).found)
+    throw new Refused(`there is no account ${name}`);
+}
+
+async function storedOrder(t, id) {
+  checkName('an id', id);
+  const stored = await t.get(orderKey(id));
+  if (!stored.found) throw new Refused(`there is no order ${id}`);
+  return stored.json();
+}
+
+function orderOf({ id, from, to, amount, fee = 0, batch }) {
+  checkName('an id', id);
+  for (const name of [from, to]) checkName('an account', name);
+  if (batch !== undefined) checkName('a batch', batch);
+  checkNumber('an amount', amount, 1);
+  checkNumber('a fee', fee, 0);
+  if (fee > amount) throw new Refused('a fee cannot exceed the amount');
+  if (from === to) throw new Refused('an order needs two different accounts');
+  return { id, from, to, amount, fee, batch };
 }
 
 /** A brace in a name would change the hash tag of its keys. */
 function checkName(what, name) {
-  if (typeof name !== 'string' || !NAME.test(name))
+  if (typeof name !== 'string' || !/^[\w.@-]{1,64}$/.test(name))
     throw new Refused(`${what} needs 1 to 64 letters, digits or the signs _ . @ -`);
 }
 

@@ -1,6 +1,6 @@
 // The bank's tests. They need a running cluster, and can run on it again and again.
 //
-//   kv namespace create wallet-test --mode serial
+//   kv namespace create market-test --mode serial
 //   node --test examples/bank/bank.test.mjs
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
@@ -8,89 +8,108 @@ import { after, test } from 'node:test';
 import { connect } from 'kv';
 import { Bank, Refused } from './bank.mjs';
 
-const kv = await connect({ namespace: 'wallet-test', timeoutMs: 30_000 });
+const kv = await connect({ namespace: 'market-test', timeoutMs: 30_000 });
 const bank = new Bank(kv);
 after(() => kv.close());
 
-const pay = (from, to, amount) => bank.transfer({ id: randomUUID(), from, to, amount });
-const balancesOf = (...names) => Promise.all(names.map((name) => bank.balance(name)));
+const HOUR = 3_600_000;
+const orderOf = (from, to, amount, more) => ({ id: randomUUID(), from, to, amount, ...more });
+const pay = (...args) => bank.pay(orderOf(...args));
 const times = (length, call) => Array.from({ length }, (_, n) => call(n));
+const balancesOf = (...names) =>
+  Promise.all(names.map(async (name) => Number((await bank.statement(name)).balance)));
 
 /** Opens a new account with this balance. */
 async function account(balance = 0) {
   const name = randomUUID();
-  await bank.open('cash', { overdraft: 1e15 });
   await bank.open(name);
   if (balance > 0) await pay('cash', name, balance);
   return name;
 }
 
-test('a transfer applies once, however often it is sent', async () => {
-  const [from, to] = [await account(100), await account()];
-  const order = { id: randomUUID(), from, to, amount: 100 };
-  const made = await Promise.all(times(5, () => bank.transfer(order)));
+test('a payment and its fee apply once, however often it is sent', async () => {
+  const [from, to, [fees]] = [await account(100), await account(), await balancesOf('fees')];
+  const order = orderOf(from, to, 100, { fee: 3 });
+  const made = await Promise.all(times(5, () => bank.pay(order)));
   assert.equal(made.filter(Boolean).length, 1);
-  await assert.rejects(bank.transfer({ ...order, amount: 1 }), /belongs to another transfer/);
+  await assert.rejects(bank.pay({ ...order, amount: 10 }), /belongs to another order/);
+  assert.deepEqual(await balancesOf(from, to, 'fees'), [0, 97, fees + 3]);
+});
+
+test('a refused payment changes nothing, and leaves its id free', async () => {
+  const [from, to] = [await account(10), await account()];
+  const order = orderOf(from, to, 10);
+  const amounts = [11, 0, -1, 0.5, '1'].map((amount) => ({ amount }));
+  const names = [{ to: 'nobody' }, { to: from }, { to: '}' }, { id: '' }, { batch: '}' }];
+  for (const wrong of [...amounts, ...names, { fee: 11 }, { fee: -1 }])
+    await assert.rejects(bank.pay({ ...order, ...wrong }), Refused);
+  assert.deepEqual(await balancesOf(from, to), [10, 0]);
+  assert.equal(await bank.pay(order), true);
+});
+
+test('concurrent payments and holds never spend the same money', async () => {
+  const [from, to] = [await account(50), await account()];
+  const hold = () => bank.hold(orderOf(from, to, 10, { ttlMs: HOUR }));
+  const results = await Promise.allSettled(times(12, (n) => (n % 4 ? hold() : pay(from, to, 10))));
+  assert.equal(results.filter(({ reason }) => reason instanceof Refused).length, 7);
+  const { balance, held } = await bank.statement(from);
+  assert.equal(balance, held);
+});
+
+test('a hold is captured once, and a late repeat does not bring it back', async () => {
+  const [from, to] = [await account(100), await account()];
+  const order = orderOf(from, to, 100, { ttlMs: HOUR });
+  await bank.hold(order);
+  const made = await Promise.all(times(3, () => bank.capture(order.id)));
+  assert.equal(made.filter(Boolean).length, 1);
+  assert.equal(await bank.hold(order), false);
   assert.deepEqual(await balancesOf(from, to), [0, 100]);
 });
 
-test('concurrent transfers never overdraw an account', async () => {
-  const [from, to] = [await account(50), await account()];
-  const results = await Promise.allSettled(times(12, () => pay(from, to, 10)));
-  assert.equal(results.filter(({ reason }) => reason instanceof Refused).length, 7);
-  assert.deepEqual(await balancesOf(from, to), [0, 50]);
+test('an expired hold frees its money, and cannot be captured', async () => {
+  const [from, to] = [await account(100), await account()];
+  const order = orderOf(from, to, 100, { ttlMs: 50 });
+  await bank.hold(order);
+  while ((await bank.statement(from)).held > 0n);
+  await assert.rejects(bank.capture(order.id), /has expired/);
+  assert.equal(await pay(from, to, 100), true);
 });
 
-test('a refused transfer changes nothing, and leaves its id free', async () => {
-  const [from, to] = [await account(10), await account()];
-  const order = { id: randomUUID(), from, to, amount: 10 };
-  const amounts = [11, 0, -1, 0.5, '1'].map((amount) => ({ amount }));
-  for (const wrong of [...amounts, { to: 'nobody' }, { to: from }, { to: '}' }, { id: '' }])
-    await assert.rejects(bank.transfer({ ...order, ...wrong }), Refused);
-  assert.deepEqual(await balancesOf(from, to), [10, 0]);
-  assert.equal(await bank.transfer(order), true);
+test('an undo returns the fee, keeps later payments, and waits for missing money', async () => {
+  const [from, to, batch] = [await account(100), await account(), randomUUID()];
+  await pay(from, to, 100, { fee: 3, batch });
+  await pay(to, from, 7);
+  const [id] = await bank.batch(batch);
+  await assert.rejects(bank.undo(id), /has only 90 to spend/);
+  await pay('cash', to, 10);
+  assert.deepEqual([await bank.undo(id), await bank.undo(id)], [true, false]);
+  assert.deepEqual(await balancesOf(from, to), [107, 3]);
 });
 
-test('opening an account again keeps its balance', async () => {
-  const name = await account(10);
-  assert.equal(await bank.open(name), false);
-  await assert.rejects(bank.open(name, { overdraft: 5 }), Refused);
-  assert.equal(await bank.balance(name), 10);
-});
-
-test('a statement has the newest entries first, page by page', async () => {
+test('a statement has the newest entries first', async () => {
   const name = await account();
-  assert.deepEqual(await bank.statement(name), []);
   for (let amount = 1; amount <= 11; amount++) await pay('cash', name, amount);
-  const first = await bank.statement(name, { limit: 3 });
-  const rest = await bank.statement(name, { before: first.at(-1).number });
-  const amountsOf = (entries) => entries.map(({ amount }) => amount);
-  assert.deepEqual(amountsOf(first), [11, 10, 9]);
-  assert.deepEqual(amountsOf(rest), [8, 7, 6, 5, 4, 3, 2, 1]);
-  assert.equal(first[0].balance, 66);
+  const { balance, entries } = await bank.statement(name, { limit: 3 });
+  assert.deepEqual([balance, ...entries.map(({ amount }) => amount)], [66n, 11, 10, 9]);
 });
 
-test('an audit beside transfers and new accounts finds no problem', async () => {
-  const names = await Promise.all(times(4, () => account(100)));
-  const work = times(4, async (n) => {
-    for (let round = 0; round < 10; round++) await pay(names[n], names[(n + 1) % 4], n + 1);
-    await account(1);
-  });
-  let isBusy = true;
-  const audits = async () => {
-    while (isBusy) assert.deepEqual((await bank.audit()).problems, []);
-  };
-  await Promise.all([audits(), Promise.all(work).finally(() => (isBusy = false))]);
+test('the outbox keeps a transfer until its consumer has handled it', async () => {
+  const order = orderOf('cash', await account(), 5);
+  await bank.pay(order);
+  await assert.rejects(bank.deliver(() => Promise.reject(new Error('the mail is down'))));
+  const ids = [];
+  while ((await bank.deliver(({ id }) => ids.push(id))) > 0);
+  assert.equal(ids.filter((id) => id === order.id).length, 1);
 });
 
-test('an audit finds a balance that was overwritten', async (t) => {
+test('an audit finds a balance that was changed by hand', async (t) => {
   const name = await account(10);
-  const key = `{account:${name}}`;
-  const stored = await kv.get(key);
-  t.after(() => kv.put(key, stored.bytes()));
-  await kv.put(key, JSON.stringify({ ...stored.json(), balance: 15 }));
-  assert.deepEqual((await bank.audit()).problems, [
-    'the balances add up to 5',
-    `${name} has 15, but its entries add up to 10`,
+  assert.deepEqual(await bank.audit(), []);
+  await kv.add(`{account:${name}}:funds:balance`, -15);
+  t.after(() => kv.add(`{account:${name}}:funds:balance`, 15));
+  assert.deepEqual(await bank.audit(), [
+    'the balances add up to -15',
+    `${name} has -5, but entries for 10`,
+    `${name} lacks 5`,
   ]);
 });

@@ -1,63 +1,77 @@
 // The bank's command line. docs/coding/modelling.md shows a session.
 //
-//   kv namespace create wallet --mode serial
+//   kv namespace create market --mode serial
 //   node examples/bank/cli.mjs open ada
 import { connect, KvError } from 'kv';
 import { Bank, Refused } from './bank.mjs';
 
-/** Each command has its arguments, and returns the lines to print. */
+const report = (id, verb, isNew) =>
+  console.log(isNew ? `${verb} ${id}` : `${id} was ${verb} before`);
+
+const orderOf = (id, from, to, amount, fee = 0) => ({
+  id,
+  from,
+  to,
+  amount: Number(amount),
+  fee: Number(fee),
+});
+
+/** The commands, by their usage. */
 const COMMANDS = {
-  open: {
-    usage: 'NAME [OVERDRAFT]',
-    async run(bank, [name, overdraft = 0]) {
-      const isNew = await bank.open(name, { overdraft: Number(overdraft) });
-      return [isNew ? `opened ${name}` : `${name} is already open`];
-    },
+  async 'open NAME'(bank, [name]) {
+    await bank.open(name);
   },
-  transfer: {
-    usage: 'ID FROM TO CENTS',
-    async run(bank, [id, from, to, amount]) {
-      const isNew = await bank.transfer({ id, from, to, amount: Number(amount) });
-      return [isNew ? `made ${id}` : `${id} was made before`];
-    },
+  async 'pay ID FROM TO CENTS [FEE] [BATCH]'(bank, args) {
+    report(args[0], 'paid', await bank.pay({ ...orderOf(...args), batch: args[5] }));
   },
-  statement: {
-    usage: 'NAME',
-    async run(bank, [name]) {
-      const lines = (await bank.statement(name)).map(
-        ({ id, amount, other, balance }) =>
-          `${id}: ${Math.abs(amount)} ${amount < 0 ? 'to' : 'from'} ${other}, balance ${balance}`,
-      );
-      return lines.length > 0 ? lines : [`${name} has no entries`];
-    },
+  async 'hold ID FROM TO CENTS [FEE] [SECONDS]'(bank, args) {
+    const ttlMs = 1000 * Number(args[5] ?? 900);
+    report(args[0], 'held', await bank.hold({ ...orderOf(...args), ttlMs }));
   },
-  audit: {
-    usage: '',
-    async run(bank) {
-      const { accounts, problems } = await bank.audit();
-      if (problems.length > 0) process.exitCode = 1;
-      return [...problems, `accounts: ${accounts}, problems: ${problems.length}`];
-    },
+  async 'capture ID'(bank, [id]) {
+    report(id, 'captured', await bank.capture(id));
+  },
+  async 'undo BATCH'(bank, [batch]) {
+    for (const id of await bank.batch(batch))
+      try {
+        report(id, 'undone', await bank.undo(id));
+      } catch (error) {
+        fail(error, `${id}: `);
+      }
+  },
+  async 'statement NAME'(bank, [name]) {
+    const { balance, held, entries } = await bank.statement(name);
+    console.log(`balance ${balance}, held ${held}`);
+    for (const { id, amount } of entries) console.log(`${String(amount).padStart(8)}  ${id}`);
+  },
+  async deliver(bank) {
+    const print = ({ id, legs }) => console.log(`${id}: ${legs.flat().join(' ')}`);
+    while ((await bank.deliver(print)) > 0);
+  },
+  async audit(bank) {
+    const problems = await bank.audit();
+    console.log(problems.join('\n') || 'the books are right');
+    if (problems.length > 0) process.exitCode = 1;
   },
 };
 
+function fail(error, subject = '') {
+  if (!(error instanceof Refused || error instanceof KvError)) throw error;
+  const advice = error.outcome === 'unknown' ? '; repeat the same command' : '';
+  console.error(`${subject}${error.message}${advice}`);
+  process.exitCode = 1;
+}
+
 const [name, ...args] = process.argv.slice(2);
-const command = Object.hasOwn(COMMANDS, name) ? COMMANDS[name] : undefined;
-if (command === undefined || args.length > (command.usage.match(/\S+/g)?.length ?? 0)) {
-  const usages = Object.entries(COMMANDS).map(([one, { usage }]) => `${one} ${usage}`.trim());
-  console.error(`usage: cli.mjs ${usages.join(' | ')}`);
+const usage = Object.keys(COMMANDS).find((one) => one.split(' ')[0] === name);
+if (usage === undefined || args.length >= usage.split(' ').length) {
+  console.error(['usage: cli.mjs', ...Object.keys(COMMANDS)].join('\n  '));
   process.exit(2);
 }
 
-let kv;
 try {
-  kv = await connect({ namespace: 'wallet' });
-  console.log((await command.run(new Bank(kv), args)).join('\n'));
+  await using kv = await connect({ namespace: 'market' });
+  await COMMANDS[usage](new Bank(kv), args);
 } catch (error) {
-  if (!(error instanceof Refused || error instanceof KvError)) throw error;
-  const advice = error.outcome === 'unknown' ? '; repeat the same command' : '';
-  console.error(`${error.message}${advice}`);
-  process.exitCode = 1;
-} finally {
-  await kv?.close();
+  fail(error);
 }

@@ -1,5 +1,5 @@
-// Puts, gets, compares and sets, and scans through one node or router, without retries.
-// docs/coding/grpc.md shows how to run it, and when a call may be retried.
+// Puts, gets, compares and sets, transfers, and scans through one node or router.
+// docs/coding/grpc.md shows how to run it.
 package main
 
 import (
@@ -18,14 +18,19 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	kvv1 "example/kv/v1"
 )
 
-const namespace = "accounts"
+const (
+	namespace   = "accounts"
+	attemptsMax = 10
+)
 
 func main() {
 	log.SetFlags(0)
@@ -61,7 +66,14 @@ func run(ctx context.Context, kv kvv1.KvClient) {
 		fmt.Println("a write with the old version is refused")
 	}
 
-	must(kv.Put(ctx, &kvv1.PutRequest{Namespace: namespace, Key: bob, Value: []byte("50")}))
+	must(kv.Put(ctx, &kvv1.PutRequest{Namespace: namespace, Key: bob, Value: []byte("0")}))
+	id := rand.Text()
+	for range 2 { // The second call changes nothing.
+		if !must(transfer(ctx, kv, id, ana, bob, 50)) {
+			log.Fatal("ana has too little")
+		}
+	}
+
 	pages := must(kv.Scan(ctx, &kvv1.ScanRequest{Namespace: namespace, Prefix: []byte("account:")}))
 	var lines []string
 	for page, err := pages.Recv(); !errors.Is(err, io.EOF); page, err = pages.Recv() {
@@ -75,19 +87,57 @@ func run(ctx context.Context, kv kvv1.KvClient) {
 
 // compareAndSet writes the value if the key still has the version, and reports whether it did.
 func compareAndSet(ctx context.Context, kv kvv1.KvClient, key, version []byte, value string) (bool, error) {
-	var trailer metadata.MD
-	_, err := kv.Transact(ctx, &kvv1.TransactRequest{Namespace: namespace, Transaction: &kvv1.Transaction{
-		Id:         proto.String(rand.Text()),
+	return transact(ctx, kv, &kvv1.Transaction{
+		Id:         new(rand.Text()),
 		Conditions: []*kvv1.Condition{{Key: key, Kind: "version", Version: version}},
 		Writes:     []*kvv1.Write{{Key: key, Kind: "put", Value: []byte(value)}},
-	}}, grpc.Trailer(&trailer))
-	for _, encoded := range trailer.Get("kv-error-bin") {
-		var failure kvv1.Error
-		if proto.Unmarshal([]byte(encoded), &failure) == nil && failure.Code == "KV_CONDITION_FAILED" {
+	})
+}
+
+// transfer moves money if the payer has enough, and reports whether it did.
+// After an error it may have applied, so repeat it only with the same id.
+func transfer(ctx context.Context, kv kvv1.KvClient, id string, payer, payee []byte, amount int) (bool, error) {
+	return transact(ctx, kv, &kvv1.Transaction{
+		Id:         &id,
+		Conditions: []*kvv1.Condition{{Key: payer, Kind: ">=", Operand: strconv.Itoa(amount)}},
+		Writes: []*kvv1.Write{
+			{Key: payer, Kind: "add", Amount: strconv.Itoa(-amount)},
+			{Key: payee, Kind: "add", Amount: strconv.Itoa(amount)},
+		},
+	})
+}
+
+// transact reports whether the conditions held. Its retries are safe, because an id applies once.
+func transact(ctx context.Context, kv kvv1.KvClient, transaction *kvv1.Transaction) (bool, error) {
+	request := &kvv1.TransactRequest{Namespace: namespace, Transaction: transaction}
+	for attempt := 1; ; attempt++ {
+		var trailer metadata.MD
+		attemptCtx, cancel := context.WithTimeout(ctx, 2*time.Second)
+		_, err := kv.Transact(attemptCtx, request, grpc.Trailer(&trailer))
+		cancel()
+		if err == nil {
+			return true, nil
+		}
+		failure := failureOf(err, trailer)
+		if failure.Code == "KV_CONDITION_FAILED" {
 			return false, nil
 		}
+		if !failure.Retryable || attempt == attemptsMax {
+			return false, err
+		}
+		transaction.Retry = new(true)
+		time.Sleep(time.Duration(attempt) * 100 * time.Millisecond)
 	}
-	return err == nil, err
+}
+
+// failureOf returns the node's error. Without one, a call may be retried if it got no reply.
+func failureOf(err error, trailer metadata.MD) *kvv1.Error {
+	var failure kvv1.Error
+	if encoded := trailer.Get("kv-error-bin"); len(encoded) > 0 && proto.Unmarshal([]byte(encoded[0]), &failure) == nil {
+		return &failure
+	}
+	noReply := []codes.Code{codes.Unavailable, codes.DeadlineExceeded, codes.Canceled}
+	return &kvv1.Error{Retryable: slices.Contains(noReply, status.Code(err))}
 }
 
 func must[T any](value T, err error) T {

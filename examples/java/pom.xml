@@ -23,7 +23,7 @@
       <plugin>
         <groupId>io.github.ascopes</groupId>
         <artifactId>protobuf-maven-plugin</artifactId>
-        <version>5.1.12</version>
+        <version>5.1.14</version>
         <configuration>
           <protoc>${protobuf.version}</protoc>
           <sourceDirectories><sourceDirectory>${project.basedir}/../../proto</sourceDirectory></sourceDirectories>
@@ -33,6 +33,12 @@
           </plugins>
         </configuration>
         <executions><execution><goals><goal>generate</goal></goals></execution></executions>
+      </plugin>
+      <plugin>
+        <artifactId>maven-enforcer-plugin</artifactId>
+        <version>3.8.0</version>
+        <configuration><rules><requireMavenVersion><version>3.10</version></requireMavenVersion></rules></configuration>
+        <executions><execution><goals><goal>enforce</goal></goals></execution></executions>
       </plugin>
       <plugin><artifactId>maven-compiler-plugin</artifactId><version>3.16.0</version></plugin>
       <plugin><artifactId>maven-dependency-plugin</artifactId><version>3.11.0</version></plugin>

@@ -3,7 +3,7 @@ import { delimiter, join } from 'node:path';
 import { ROOT } from '../support/processes/staged-process.js';
 
 /** The programs of the virtual environment that `scripts/install/install-deploy-tools.sh` creates. */
-export const VENV_BIN = join(ROOT, '.cache/venv/bin');
+const VENV_BIN = join(ROOT, '.cache/venv/bin');
 
 /** Programs from the system, with their Debian packages. */
 const SYSTEM_TOOLS: Readonly<Record<string, string>> = {

@@ -3,10 +3,12 @@ import static com.google.protobuf.ByteString.copyFromUtf8;
 import com.google.protobuf.ByteString;
 import io.grpc.Grpc;
 import io.grpc.Metadata;
+import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
 import io.grpc.TlsChannelCredentials;
 import java.io.File;
 import java.io.IOException;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.UUID;
 import java.util.concurrent.TimeUnit;
@@ -15,11 +17,14 @@ import kv.v1.KvOuterClass.*;
 import kv.v1.KvOuterClass.Error;
 
 /**
- * Puts, gets, compares and sets, and scans through one node or router, without retries.
- * docs/coding/grpc.md shows how to run it, and when a call may be retried.
+ * Puts, gets, compares and sets, transfers, and scans through one node or router.
+ * docs/coding/grpc.md shows how to run it.
  */
 public record Example(KvGrpc.KvBlockingStub stub) {
   private static final String NAMESPACE = "accounts";
+  private static final int ATTEMPTS_MAX = 10;
+  private static final Set<Status.Code> NO_REPLY =
+      Set.of(Status.Code.UNAVAILABLE, Status.Code.DEADLINE_EXCEEDED, Status.Code.CANCELLED);
   private static final Metadata.Key<byte[]> ERROR =
       Metadata.Key.of("kv-error-bin", Metadata.BINARY_BYTE_MARSHALLER);
 
@@ -34,12 +39,12 @@ public record Example(KvGrpc.KvBlockingStub stub) {
           Grpc.newChannelBuilder(args[0], login.build()).maxInboundMessageSize(18 << 20).build();
       new Example(KvGrpc.newBlockingStub(channel)).run();
       channel.shutdown();
-    } catch (IOException | StatusRuntimeException error) {
+    } catch (IOException | InterruptedException | StatusRuntimeException error) {
       fail(error.getMessage());
     }
   }
 
-  private void run() throws IOException {
+  private void run() throws IOException, InterruptedException {
     var ana = copyFromUtf8("account:ana");
     put(ana, "100");
     var read = call().get(GetRequest.newBuilder().setNamespace(NAMESPACE).setKey(ana).build());
@@ -51,7 +56,12 @@ public record Example(KvGrpc.KvBlockingStub stub) {
     if (!compareAndSet(ana, read.getVersion(), "0"))
       System.out.println("a write with the old version is refused");
 
-    put(copyFromUtf8("account:bob"), "50");
+    var bob = copyFromUtf8("account:bob");
+    put(bob, "0");
+    var id = UUID.randomUUID().toString();
+    for (int call = 0; call < 2; call++) // The second call changes nothing.
+      if (!transfer(id, ana, bob, 50)) fail("ana has too little");
+
     // A scan returns keys in token order.
     var sorted = new TreeMap<String, String>();
     var scan = ScanRequest.newBuilder().setNamespace(NAMESPACE).setPrefix(copyFromUtf8("account:"));
@@ -67,19 +77,49 @@ public record Example(KvGrpc.KvBlockingStub stub) {
   }
 
   /** Writes the value if the key still has the version, and returns whether it did. */
-  private boolean compareAndSet(ByteString key, ByteString version, String value) throws IOException {
-    var transaction = Transaction.newBuilder()
+  private boolean compareAndSet(ByteString key, ByteString version, String value)
+      throws IOException, InterruptedException {
+    return transact(Transaction.newBuilder()
         .setId(UUID.randomUUID().toString())
         .addConditions(Condition.newBuilder().setKey(key).setKind("version").setVersion(version))
-        .addWrites(Write.newBuilder().setKey(key).setKind("put").setValue(copyFromUtf8(value)));
-    try {
-      call().transact(TransactRequest.newBuilder().setNamespace(NAMESPACE).setTransaction(transaction).build());
-      return true;
-    } catch (StatusRuntimeException failure) {
-      var encoded = failure.getTrailers() == null ? null : failure.getTrailers().get(ERROR);
-      if (encoded != null && Error.parseFrom(encoded).getCode().equals("KV_CONDITION_FAILED")) return false;
-      throw failure;
+        .addWrites(Write.newBuilder().setKey(key).setKind("put").setValue(copyFromUtf8(value))));
+  }
+
+  /**
+   * Moves money if the payer has enough, and returns whether it did.
+   * After an exception it may have applied, so repeat it only with the same id.
+   */
+  private boolean transfer(String id, ByteString payer, ByteString payee, long amount)
+      throws IOException, InterruptedException {
+    return transact(Transaction.newBuilder()
+        .setId(id)
+        .addConditions(Condition.newBuilder().setKey(payer).setKind(">=").setOperand(String.valueOf(amount)))
+        .addWrites(Write.newBuilder().setKey(payer).setKind("add").setAmount(String.valueOf(-amount)))
+        .addWrites(Write.newBuilder().setKey(payee).setKind("add").setAmount(String.valueOf(amount))));
+  }
+
+  /** Returns whether the conditions held. Its retries are safe, because an id applies once. */
+  private boolean transact(Transaction.Builder transaction) throws IOException, InterruptedException {
+    for (int attempt = 1; ; attempt++) {
+      try {
+        var request = TransactRequest.newBuilder().setNamespace(NAMESPACE).setTransaction(transaction);
+        stub.withDeadlineAfter(2, TimeUnit.SECONDS).transact(request.build());
+        return true;
+      } catch (StatusRuntimeException failure) {
+        var error = errorOf(failure);
+        if (error.getCode().equals("KV_CONDITION_FAILED")) return false;
+        if (!error.getRetryable() || attempt == ATTEMPTS_MAX) throw failure;
+      }
+      transaction.setRetry(true);
+      Thread.sleep(100L * attempt);
     }
+  }
+
+  /** Returns the node's error. Without one, a call may be retried if it got no reply. */
+  private static Error errorOf(StatusRuntimeException failure) throws IOException {
+    var encoded = failure.getTrailers() == null ? null : failure.getTrailers().get(ERROR);
+    if (encoded != null) return Error.parseFrom(encoded);
+    return Error.newBuilder().setRetryable(NO_REPLY.contains(failure.getStatus().getCode())).build();
   }
 
   private KvGrpc.KvBlockingStub call() {
