@@ -9,7 +9,6 @@ const FOLDERS = {
     'mission',
     'node-share',
     'modes',
-    'rates',
     'peers',
     'redis',
     'changes',

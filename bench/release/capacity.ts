@@ -1,22 +1,17 @@
-import { GOAL_P99_MS } from '../../src/cli/bench/rate-search.js';
-import { casesOf, isMeasured, type MeasuredCase } from './cases.js';
-import { lifeOf } from './large-node.js';
+import { measuredOf } from './cases.js';
 import {
   buildOf,
   builds,
   count,
   duration,
-  failures,
   number,
   paragraphs,
   rounded,
-  source,
   table,
-  text,
 } from './markdown.js';
-import { factors, heldShares, loadOf } from './one-node.js';
+import { heldOf, loadOf } from './one-node.js';
 import { serialLoadOf, transferFactor } from './serial.js';
-import { finished, NotMeasured, rowsWith, rowWith, type Results } from './results.js';
+import { finished, rowWith, type Results } from './results.js';
 
 /** The worked example of docs/reference/capacity.md, counted over all replicas. */
 const EXAMPLE = { bytes: 3e15, records: 3e11, writes: 300_000, reads: 1_000_000 };
@@ -44,61 +39,21 @@ const REMOVAL_BYTES = [182e9, 420e9];
 export const CAPACITY = {
   machines: () => count(MACHINES),
   held,
-  rates,
   sizes,
   nodes,
   times,
-  'small-times': smallTimes,
 };
-
-/** The search on the fastest processor. @throws NotMeasured */
-function heldOf(results: Results): MeasuredCase {
-  const [fastest] = heldShares(results);
-  if (fastest === undefined) throw new NotMeasured('core');
-  return fastest;
-}
 
 function held(results: Results): string {
   const one = heldOf(results);
   const [serial, factor] = [serialLoadOf(results, one.report), transferFactor(results)];
   const rate = `**${loadOf(one.report)} in \`lww\` mode**, with ${buildOf(one.run)} (M).`;
   return paragraphs(
-    [rate, ...factors(results, one)].join('\n'),
+    rate,
     serial !== undefined &&
       `The same CPU time serves **${loadOf(serial)} in \`serial\` mode** (C).`,
     factor !== undefined &&
       `Count a transaction across two partitions as ${rounded(factor)} \`serial\` writes (M).`,
-  );
-}
-
-function rates(results: Results): string {
-  const run = finished(results, 'rates');
-  const all = rowsWith(run, 'load');
-  const curves = rowsWith(run, 'perSecond').filter(({ load }) => load === undefined);
-  const cells = (size: string, load: string): readonly string[] => {
-    const row = all.find((one) => one.size === size && one.load === load);
-    const isMissed = load === 'quick' && number(row?.p99Ms) >= GOAL_P99_MS;
-    const rate = count(Number(number(row?.perSecond).toPrecision(2)));
-    if (isMissed) return ['none', ''];
-    const lastTried = curves.findLast((point) => point.size === size);
-    const isBound = load === 'quick' && row?.perSecond === lastTried?.perSecond;
-    return [isBound ? `at least ${rate}` : rate, `${rounded(row?.p99Ms)} ms`];
-  };
-  const rows = [...new Set(all.map(({ size }) => text(size)))].map((size) => [
-    size.replace(/(?<=\d)(?=\D)/, ' '),
-    ...cells(size, 'quick'),
-    ...cells(size, 'highest'),
-  ]);
-  return paragraphs(
-    table(
-      'Values: | Operations/s below 10 ms: | Its p99: | Highest operations/s: | Its p99:',
-      rows,
-    ),
-    `${failures(
-      rowsWith(run, 'failed')
-        .filter(({ load }) => load !== 'quick')
-        .map(({ failed }) => failed),
-    )} ${source(run)}`,
   );
 }
 
@@ -108,7 +63,7 @@ function memoryGBFor(records: number): number {
 }
 
 function sizes(results: Results): string {
-  const lww = heldShares(results)[0]?.report;
+  const lww = measuredOf(results, 'core')?.report;
   const serial = lww && serialLoadOf(results, lww);
   const modes = serial ? [lww, serial] : [lww];
   const rows = SIZES.map(({ data, bytes, disk, diskBytes }) => {
@@ -129,7 +84,7 @@ function sizes(results: Results): string {
 }
 
 function nodes(results: Results): string {
-  const load = heldShares(results)[0]?.report;
+  const load = measuredOf(results, 'core')?.report;
   if (load === undefined)
     return "One node's rate was not measured yet, so the number of nodes for this load is not known.";
   const needed = Math.ceil(
@@ -163,19 +118,10 @@ function times(results: Results): string {
   // Each of the three nodes stores every key.
   const restored = number(rowWith(restore, 'way', 'kv restore')['keys/s']);
   const secondsPerGB = number(rowWith(restore, 'way', 'by node')['load s/GB']);
-  const joins = casesOf(results, 'plans')
-    .filter(isMeasured)
-    .filter(({ name }) => name === 'join');
-  const loaded = joins.map(({ report }) => {
-    const rate = number(report.workMBPerSecond);
-    const link = `[${rounded(rate)} MB/s](benchmarks.md#during-other-work)`;
-    return timeRow('The same, under the design load', link, MACHINE.bytes / 1e6 / rate);
-  });
   const removal = REMOVAL_BYTES.map((bytes) => duration(bytes / moved)).join(' to ');
   return paragraphs(
     table(TIME_HEADINGS, [
       timeRow('Join or replace a machine', `${rounded(moved / 1e6)} MB/s`, MACHINE.bytes / moved),
-      ...loaded,
       timeRow(
         'Restore by node, on one core',
         `${secondsPerGB} CPU seconds a GB`,
@@ -187,24 +133,7 @@ function times(results: Results): string {
         MACHINE.records / restored,
       ),
     ]),
-    builds([refill, restore, ...joins.map(({ run }) => run)]),
+    builds([refill, restore]),
     `With [three racks](#racks-and-vnodes), removing a dead machine with four nodes takes ${removal}.`,
-  );
-}
-
-function smallTimes(results: Results): string {
-  const life = lifeOf(results);
-  const row = (task: string, step: string, recordsOf: string) => {
-    const rate = number(life(recordsOf, 'records')) / number(life(step, 'seconds'));
-    return timeRow(task, `${count(Number(rate.toPrecision(2)))} records/s`, MACHINE.records / rate);
-  };
-  return paragraphs(
-    table(TIME_HEADINGS, [
-      row('Move them', 'join', 'join'),
-      row('Clean up, beside clients', 'cleanup', 'join'),
-      row('Drop them', 'drop', 'rebuild'),
-      row('Rebuild their index', 'rebuild', 'rebuild'),
-    ]),
-    builds([finished(results, 'life')]),
   );
 }

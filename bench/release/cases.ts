@@ -1,14 +1,6 @@
 import { failures, listOf, number, paragraphs, rounded, source, table } from './markdown.js';
 import { FIGURES, type FigureName } from './plan.js';
-import {
-  NotMeasured,
-  optionOf,
-  runsOf,
-  type Report,
-  type Results,
-  type Row,
-  type Run,
-} from './results.js';
+import { NotMeasured, optionOf, type Report, type Results, type Row, type Run } from './results.js';
 
 /**
  * A case of `mission` or `node-share`. It has no `report` if it was not run, if the run broke off
@@ -27,7 +19,7 @@ export interface MeasuredCase extends Case {
   readonly report: Report;
 }
 
-export function isMeasured(one: Case): one is MeasuredCase {
+function isMeasured(one: Case): one is MeasuredCase {
   return one.report !== undefined;
 }
 
@@ -38,20 +30,18 @@ export function p99sOf({ rows }: Report, rounds: 'counted' | 'floor'): readonly 
   );
 }
 
-export function caseOf(run: Run | undefined, name: string): Case {
+function caseOf(run: Run | undefined, name: string): Case {
   const report = run?.reports.find((one) => one.case === name && one.noResult === undefined);
   const p99s = report ? [report.medianWriteP99Ms, report.medianReadP99Ms].map(number) : [];
   return { name, run, report, p99s };
 }
 
-/** The cases that the plan names for these figures, once for each processor that ran them. */
+/** The cases that the plan names for these figures. */
 export function casesOf(results: Results, ...figures: readonly FigureName[]): readonly Case[] {
   return figures.flatMap((name) => {
-    const [figure, runs] = [FIGURES[name], runsOf(results, name)];
+    const figure = FIGURES[name];
     const names = figure.command.includes('--case') ? optionOf(figure, '--case') : 'steady';
-    return (runs.length > 0 ? runs : [undefined]).flatMap((run) =>
-      names.split(',').map((one) => caseOf(run, one)),
-    );
+    return names.split(',').map((one) => caseOf(results[name], one));
   });
 }
 

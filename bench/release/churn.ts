@@ -1,23 +1,5 @@
-import {
-  count,
-  listOf,
-  NOT_MEASURED,
-  paragraphs,
-  rounded,
-  source,
-  table,
-  text,
-} from './markdown.js';
-import { NotMeasured, optionOf, rowsWith, rowWith, type Results, type Run } from './results.js';
-
-const MODES = ['lww', 'serial'] as const;
-
-/** The finished runs of `churn`, one for each mode. */
-export function churnRuns(results: Results): readonly Run[] {
-  return MODES.flatMap((mode) => results[`churn-${mode}`] ?? []).filter((run) => run.isFinished);
-}
-
-const modeOf = (run: Run): string => optionOf(run, '--mode');
+import { count, listOf, paragraphs, source, table, text } from './markdown.js';
+import { finished, optionOf, rowsWith, rowWith, type Results, type Run } from './results.js';
 
 const ROWS: Readonly<Record<string, (run: Run) => string>> = {
   'length, minutes': (run) => optionOf(run, '--minutes'),
@@ -34,25 +16,11 @@ const ROWS: Readonly<Record<string, (run: Run) => string>> = {
   },
   'failed calls': (run) => count(rowWith(run, 'verdict').failedCalls),
   'samples with slowed writers': (run) => count(rowWith(run, 'verdict').slowedSamples),
-  'p99, ms': (run) => {
-    const { churn: own, control } = rowWith(run, 'figure', 'p99Ms');
-    return control === undefined ? rounded(own) : `${rounded(own)} (control ${rounded(control)})`;
-  },
   verdict: (run) => text(rowWith(run, 'verdict').verdict),
 };
 
 export function churn(results: Results): string {
-  const runs = churnRuns(results);
-  if (runs.length === 0) throw new NotMeasured('churn-lww');
-  const missing = MODES.find((mode) => !runs.some((run) => modeOf(run) === mode));
-  return paragraphs(
-    table(
-      ['mode', ...runs.map((run) => `\`${modeOf(run)}\`:`)].join(' | '),
-      Object.entries(ROWS).map(([name, cell]) => [name, ...runs.map(cell)]),
-    ),
-    missing !== undefined && `${NOT_MEASURED} in \`${missing}\` mode.`,
-    runs.some(({ command }) => command.includes('--control-minutes')) &&
-      '**The control was shorter than the run.** If it ends before any receipt expires, the verdict on the p99 of `serial` means little.',
-    source(...runs),
-  );
+  const run = finished(results, 'churn-serial');
+  const rows = Object.entries(ROWS).map(([name, cell]) => [name, cell(run)]);
+  return paragraphs(table('figure | result:', rows), source(run));
 }

@@ -74,6 +74,11 @@ export function source(...runs: readonly Run[]): string {
   return paragraphs(...groups);
 }
 
+/** Also names the versions of the other stores. */
+export function sourceBesidePeers(run: Run): string {
+  return `The run used ${listOf(run.versions)}.\n${source(run)}`;
+}
+
 /** Says how many operations failed, given their counts. */
 export function failures(fields: readonly unknown[]): string {
   const failed = fields.reduce<number>((sum, field) => sum + number(field), 0);

@@ -3,7 +3,7 @@ import { CAPACITY } from './capacity.js';
 import { goals, summary } from './goals.js';
 import { HEADLINES } from './headlines.js';
 import { NOT_MEASURED } from './markdown.js';
-import { ONE_NODE } from './one-node.js';
+import { core } from './one-node.js';
 import { NotMeasured, type Results } from './results.js';
 import { peersPlot, TABLES } from './tables.js';
 
@@ -24,7 +24,7 @@ export const PASSAGES: Readonly<Record<string, Passage>> = {
   goals,
   summary,
   ...HEADLINES,
-  ...ONE_NODE,
+  core,
   ...TABLES,
   ...CAPACITY,
 };

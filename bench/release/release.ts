@@ -6,7 +6,7 @@ import { ROOT } from '../../test/support/processes/staged-process.js';
 import { conditionsNow, measure, requireCommitted, versionsOf } from './measure.js';
 import { PAGES, rewrite } from './pages.js';
 import { FIGURES, NAMES, type Figure, type FigureName } from './plan.js';
-import { isDue, isWhole, keyOf, readResults, record, RESULTS_PATH } from './results.js';
+import { isDue, isWhole, readResults, record, RESULTS_PATH } from './results.js';
 
 /**
  * Measures the figures that are due in this release, and writes them into the README and the manual.
@@ -70,9 +70,9 @@ function missing({ file }: Options): readonly FigureName[] {
 }
 
 function list(options: Options): void {
-  const [results, left, now] = [readResults(options.file), missing(options), conditionsNow()];
+  const [results, left] = [readResults(options.file), missing(options)];
   for (const name of NAMES) {
-    const run = left.includes(name) ? undefined : results[keyOf(name, now)];
+    const run = left.includes(name) ? undefined : results[name];
     const state = run
       ? `${run.release} ${run.commit}, ${(run.seconds / 60).toFixed(1)} min`
       : `to do, ${FIGURES[name].minutes} min`;

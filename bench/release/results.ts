@@ -1,5 +1,5 @@
 import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
-import { FIGURES, UNCHANGED, type Figure, type FigureName } from './plan.js';
+import type { FigureName } from './plan.js';
 
 export const RESULTS_PATH = 'bench/release/results.json';
 
@@ -27,8 +27,7 @@ export interface Run extends Conditions {
   readonly reports: readonly Report[];
 }
 
-/** The runs by their `keyOf`. */
-export type Results = Readonly<Partial<Record<string, Run>>>;
+export type Results = Readonly<Partial<Record<FigureName, Run>>>;
 
 /** The message is the name of a figure that has no result. */
 export class NotMeasured extends Error {}
@@ -41,30 +40,17 @@ export function processorOf({ hardware }: Conditions): string {
   return (/\((.*)\)/.exec(hardware)?.[1] ?? hardware).replaceAll(/ (?:Processor|CPU|@)/g, '');
 }
 
-export function keyOf(name: FigureName, conditions: Conditions): string {
-  const figure: Figure = FIGURES[name];
-  return figure.isByProcessor ? `${name} on ${processorOf(conditions)}` : name;
-}
-
-/** The runs of a figure, on all processors. */
-export function runsOf(results: Results, name: FigureName): readonly Run[] {
-  return Object.entries(results).flatMap(([key, run]) =>
-    run !== undefined && key === keyOf(name, run) ? [run] : [],
-  );
-}
-
 /**
  * Adds a run to the file. One that broke off never replaces one that finished, and one that lacks a
  * result never replaces a fuller run of its release.
  */
 export function record(path: string, name: FigureName, run: Run): void {
   const results = readResults(path);
-  const key = keyOf(name, run);
-  const last = results[key];
+  const last = results[name];
   if (last?.isFinished && !run.isFinished) return;
   const isLess = last?.release === run.release && (isWhole(last) || usable(last) > usable(run));
   if (!isWhole(run) && isLess) return;
-  const json = JSON.stringify({ ...results, [key]: run }, undefined, 2);
+  const json = JSON.stringify({ ...results, [name]: run }, undefined, 2);
   // A row takes one line.
   const compact = json.replaceAll(/\n {12,}|\n {10}(?=\})/g, ' ');
   writeFileSync(`${path}.new`, `${compact}\n`);
@@ -80,11 +66,10 @@ export function isWhole({ isFinished, reports }: Run): boolean {
   return isFinished && reports.every(({ noResult }) => noResult === undefined);
 }
 
-/** Whether the release must still measure a figure on this machine. */
+/** Whether the release must still measure a figure. */
 export function isDue(results: Results, name: FigureName, now: Conditions): boolean {
-  const run = results[keyOf(name, now)];
-  if (run === undefined || !isWhole(run)) return true;
-  return run.release !== now.release && !UNCHANGED[now.release]?.includes(name);
+  const run = results[name];
+  return run === undefined || !isWhole(run) || run.release !== now.release;
 }
 
 /** Reads a benchmark's output, of which a kill may have cut the last line short. */

@@ -1,8 +1,18 @@
-import { count, failures, number, paragraphs, rounded, source, table, text } from './markdown.js';
+import {
+  count,
+  failures,
+  number,
+  paragraphs,
+  rounded,
+  source,
+  sourceBesidePeers,
+  table,
+  text,
+} from './markdown.js';
 import { rowsWith, rowWith, type Results, type Row, type Run } from './results.js';
 
-export const SERIAL_PEERS = `Below, kv is in \`serial\` mode. Each put has the condition that its key exists, and each get is linearizable.
-Cassandra uses \`IF EXISTS\`, the level \`SERIAL\` and Paxos v2.`;
+export const SERIAL_PEERS =
+  'Below, kv is in `serial` mode. Each put has the condition that its key exists, and each get is linearizable.';
 
 /** What reaches one node each second. */
 type NodeLoad = Readonly<Record<'writes' | 'reads', number>>;
@@ -54,6 +64,6 @@ export function transfers(results: Results): string | false {
   return paragraphs(
     'A transfer checks one of 10,000 balances, and moves money to another. etcd needs a read and a `txn` for that.',
     table('transfer | 64 in flight, ops/s (µs): | 2 in flight, p99 ms:', rows),
-    `${failures([...many, ...few].map(({ failed }) => failed))} ${source(results.bank)}`,
+    `${failures([...many, ...few].map(({ failed }) => failed))} ${sourceBesidePeers(results.bank)}`,
   );
 }

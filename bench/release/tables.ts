@@ -1,13 +1,12 @@
 import { latencyPlot, RATES, type Point } from '../requests/peers/latency-plot.js';
-import { largeNode } from './large-node.js';
 import {
   count,
   failures,
-  listOf,
   number,
   paragraphs,
   rounded,
   source,
+  sourceBesidePeers,
   table,
   text,
 } from './markdown.js';
@@ -15,28 +14,7 @@ import { finished, rowsWith, rowWith, type Results, type Run } from './results.j
 import { SERIAL_PEERS, transfers } from './serial.js';
 
 /** The passages that each show one benchmark. */
-export const TABLES = {
-  compression,
-  peers,
-  paused,
-  redis,
-  feed,
-  restore,
-  life: largeNode,
-  refill,
-  members,
-};
-
-function compression(results: Results): string {
-  const run = finished(results, 'compression');
-  const sentences = run.reports.map(({ title, rows }) => {
-    const [disk, backup] = ['disk bytes', 'backup bytes'].map((name) =>
-      number(rows.find(({ figure }) => figure === name)?.ratio).toFixed(2),
-    );
-    return `For ${text(title).replace(/:.*/, '')}, the ratio was ${disk} on disk and ${backup} in backups.`;
-  });
-  return [...sentences, source(run)].join('\n');
-}
+export const TABLES = { peers, redis, restore, refill };
 
 function peers(results: Results): string {
   const serial = results['peers-serial'];
@@ -60,7 +38,7 @@ function storesTable(run: Run): string {
   ]);
   return paragraphs(
     table(['operation', ...stores.map((store) => `${store}, ops/s (µs):`)].join(' | '), rows),
-    `${failures(all.map(({ failed }) => failed))} The versions were ${listOf(run.versions)}.\n${source(run)}`,
+    `${failures(all.map(({ failed }) => failed))} ${sourceBesidePeers(run)}`,
   );
 }
 
@@ -71,22 +49,6 @@ export function peersPlot(results: Results): string {
     curves.set(text(row.store), [...(curves.get(text(row.store)) ?? []), point]);
   }
   return latencyPlot(curves, RATES);
-}
-
-function paused(results: Results): string {
-  const run = finished(results, 'paused');
-  const all = rowsWith(run, 'pauseMs');
-  const rows = all.map((row) => [
-    count(row.pauseMs),
-    text(row.operation),
-    ...[row.healthyP99Ms, row.pausedP99Ms, row.pausedMaxMs].map(rounded),
-  ]);
-  // Both rows of a pause repeat its failures.
-  const failed = all.filter(({ operation }) => operation === 'get').map((row) => row.failed);
-  return paragraphs(
-    table('pause, ms: | operation | healthy p99, ms: | paused p99, ms: | slowest, ms:', rows),
-    `${failures(failed)} ${source(run)}`,
-  );
 }
 
 function redis(results: Results): string {
@@ -108,28 +70,6 @@ function redis(results: Results): string {
     table('server | `SET`/s: | `GET`/s: | library puts/s: | library gets/s:', rows),
     `${failures(all.map(({ failed }) => failed))} ${source(run)}`,
   );
-}
-
-function feed(results: Results): string {
-  const run = finished(results, 'feed');
-  const delay = rowWith(run, 'delay p50 ms');
-  const [first, , third, snapshot] = rowsWith(run, 'from').map((row) => row['changes/s']);
-  const rows = [
-    [
-      '500 operations a second on 10 KB values, one in six a write',
-      `a change arrives after ${count(delay['delay p50 ms'])} ms, and after ${count(delay['delay p99 ms'])} ms at p99`,
-    ],
-    [
-      'the p99 of those operations',
-      `${rounded(delay['load p99 alone ms'])} ms alone, and ${rounded(delay['with consumer ms'])} ms with one consumer`,
-    ],
-    [
-      'catching up with 1 KB values',
-      `${count(first)} changes a second, and ${count(third)} in the third pass`,
-    ],
-    ['a snapshot of mostly such values', `${count(snapshot)} keys a second`],
-  ];
-  return paragraphs(table('situation | result', rows), source(run));
 }
 
 function restore(results: Results): string {
@@ -163,21 +103,4 @@ function refill(results: Results): string {
         `Without clients, a ${text(row.what)} moved ${rounded(number(row.MB) / 1_000)} GB at ${rounded(row.mbPerSecond)} MB/s. It took ${rounded(row.cpuSecondsPerGB)} CPU seconds a GB, which is ${rounded(row.cpuOverFloor)} times the floor.`,
     );
   return [...sentences, source(run)].join('\n');
-}
-
-/** The fields of this benchmark's costs are already headings. */
-function members(results: Results): string {
-  const run = finished(results, 'members');
-  const [costs, phases] = [rowsWith(run, 'members'), rowsWith(run, 'phase')];
-  const fields = Object.keys(costs[0] ?? {});
-  const missed = phases.filter(({ result }) => result !== 'ok').map(({ phase }) => text(phase));
-  const verdict =
-    missed.length === 0 ? 'Every phase passed.' : `**These phases failed: ${listOf(missed)}.**`;
-  return paragraphs(
-    table(
-      fields.map((field) => `${field}:`).join(' | '),
-      costs.map((row) => fields.map((field) => text(row[field]))),
-    ),
-    `${verdict} ${source(run)}`,
-  );
 }

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import type { KvClient } from '../../src/client/client.js';
+import type { ScanOptions } from '../../src/client/scan.js';
 import { eachAtOnce } from '../../src/stdx/at-once.js';
 import { utf8Encode } from '../../src/stdx/bytes.js';
 import { kv } from '../movement/restore-cost.js';
@@ -11,25 +12,36 @@ import { closedLoop, type Round } from '../support/closed-loop.js';
 import { BadOption, numberOf, positiveOf } from '../support/flags.js';
 import type { RealCluster } from '../support/real-cluster.js';
 import { printReport } from '../support/report.js';
+import { DELETES, topTen } from './bank/leaderboard.js';
+import { Shapes } from './bank/shapes.js';
 import type { Etcd } from './peers/etcd.js';
 import {
   figuresOf,
   inTurns,
+  ratioOf,
   SERIAL,
   startEtcdIfInstalled,
   withSerialCluster,
   type Case,
 } from './serial/comparison.js';
 
+const PARTS = ['transfers', 'payments', 'hot-keys', 'top-ten', 'audits', 'restore', 'rivals'];
+
 /**
- * Measures transfers within a tag, across tags and to one merchant, beside etcd's. It then audits
- * busy accounts, checks the total, also in a restore of a backup under transfers, and lets 30 clients
- * read and write one key.
+ * Measures transactions on three nodes. Its parts are:
+ * - `transfers`: within a tag, across tags and to one merchant, beside etcd's.
+ * - `payments`: with a fee account, and with further busy keys.
+ * - `hot-keys`: `transaction()` on two keys, by few and by many callers.
+ * - `top-ten`: a leaderboard with and without deleted keys.
+ * - `audits`: reads of one moment, against plain reads, and the transfers beside them.
+ * - `restore`: the total in a restore of a backup under transfers.
+ * - `rivals`: 30 clients that read and write one key.
  *
- *     npm run bench -- bank [--seconds 10] [--warm-up 15] [--accounts 10000] [--json]
+ *     npm run bench -- bank [--only PART,...] [--seconds 10] [--warm-up 15] [--accounts 10000] [--json]
  */
 const { values: flags } = parseArgs({
   options: {
+    only: { type: 'string', default: PARTS.join() },
     seconds: { type: 'string', default: '10' },
     'warm-up': { type: 'string', default: '15' },
     accounts: { type: 'string', default: '10000' },
@@ -41,6 +53,9 @@ const warmUpMs = 1_000 * numberOf('--warm-up', flags['warm-up']);
 const accounts = numberOf('--accounts', flags.accounts);
 if (!Number.isInteger(accounts) || accounts < 2)
   throw new BadOption('--accounts must be a whole number, 2 or more');
+const parts = flags.only.split(',');
+if (parts.some((part) => !PARTS.includes(part)))
+  throw new BadOption(`--only must list some of ${PARTS.join(', ')}`);
 
 /** The first shows the rate and CPU time. With the second, calls seldom wait for a core. */
 const IN_FLIGHT = [64, 2] as const;
@@ -49,6 +64,13 @@ const MERCHANT = 'merchant';
 const RIVALS = 30;
 const AUDITED = Math.min(accounts, 100);
 const AUDITED_IN_FLIGHT = 8;
+/** As many as `putMany` sends at once. */
+const GETS_IN_FLIGHT = 2_048;
+const GIVEN = [
+  [2, 'at rest'],
+  [10_000, 'at rest'],
+  [10_000, 'beside transfers'],
+] as const;
 
 const accountOf = (n: number): string => `{account-${n}}`;
 const savingsOf = (account: string): string => `${account}:savings`;
@@ -103,16 +125,13 @@ function casesOf(
 /** Prints the figures of each case, and the ratios that have a target. */
 async function compare(cases: ReadonlyMap<string, Case>): Promise<void> {
   const names = [...cases.keys()];
-  await inTurns([...cases.values()], { inFlight: IN_FLIGHT[0], durationMs: warmUpMs });
   const ratios: object[] = [];
   for (const inFlight of IN_FLIGHT) {
     const rounds = await inTurns([...cases.values()], { inFlight, durationMs });
     const rows = rounds.map((round, at) => ({ case: names[at], ...figuresOf(round) }));
     printReport(`transfers: 3 nodes, ${accounts} accounts, ${inFlight} in flight`, rows, flags);
-    const ratio = (figure: keyof Round, over: string, under: string): string => {
-      const [a, b] = [rounds[names.indexOf(over)], rounds[names.indexOf(under)]];
-      return a === undefined || b === undefined ? '' : (a[figure] / b[figure]).toFixed(2);
-    };
+    const ratio = (figure: keyof Round, over: string, under: string): string =>
+      ratioOf(figure, rounds[names.indexOf(over)], rounds[names.indexOf(under)]);
     ratios.push({
       inFlight,
       p99OverOneTag: ratio('p99Ms', 'two tags', 'one tag'),
@@ -122,6 +141,65 @@ async function compare(cases: ReadonlyMap<string, Case>): Promise<void> {
     });
   }
   printReport('transfers between two tags, compared', ratios, flags);
+}
+
+/** Reads all accounts again and again beside transfers: at one moment, and with a plain scan. */
+async function auditAll({ pids }: RealCluster, client: KvClient): Promise<object[]> {
+  const totals = new Set([accounts * OPENING_BALANCE]);
+  const beside = async (snapshot: boolean) => {
+    const load = { isOver: false, transfers: 0 };
+    const startMs = performance.now();
+    const [scans] = await Promise.all([
+      closedLoop({ pids, inFlight: 1, durationMs }, async () => {
+        const total = await totalOf(client, { snapshot });
+        if (snapshot) totals.add(total);
+      }).finally(() => (load.isOver = true)),
+      keepPaying(client, load),
+    ]);
+    return { scans, perSecond: (1_000 * load.transfers) / (performance.now() - startMs) };
+  };
+  const plain = await beside(false);
+  const audits = await beside(true);
+  if (totals.size > 1) throw new Error(`the snapshots had the totals ${[...totals].join(', ')}`);
+  return Object.entries({ 'plain scan': plain, snapshot: audits }).map(([name, one]) => ({
+    case: name,
+    scanMs: Math.round(1_000 / one.scans.perSecond),
+    failed: one.scans.failed,
+    transfersPerSecond: Math.round(one.perSecond),
+    timeOverPlain: ratioOf('perSecond', plain.scans, one.scans),
+    transfersOverPlain: (one.perSecond / plain.perSecond).toFixed(2),
+  }));
+}
+
+/** Compares `getMany`, which reads one moment, with a `get` of each key. */
+async function readGiven({ pids }: RealCluster, client: KvClient): Promise<object[]> {
+  const rows: object[] = [];
+  for (const [count, state] of GIVEN) {
+    const names = Array.from({ length: Math.min(count, accounts) }, (_, n) => accountOf(n));
+    const getEach = () =>
+      eachAtOnce(names, GETS_IN_FLIGHT, async (name) => {
+        await client.get(name, SERIAL);
+      });
+    const cases = [getEach, () => client.getMany(names, SERIAL)].map((operate) => ({
+      pids,
+      operate,
+    }));
+    const load = { isOver: state === 'at rest', transfers: 0 };
+    const [[each, many]] = await Promise.all([
+      inTurns(cases, { inFlight: 1, durationMs }).finally(() => (load.isOver = true)),
+      keepPaying(client, load),
+    ]);
+    const timeOverGets = ratioOf('perSecond', each, many);
+    rows.push({ keys: names.length, state, ...(many && figuresOf(many)), timeOverGets });
+  }
+  return rows;
+}
+
+async function keepPaying(client: KvClient, load: { isOver: boolean; transfers: number }) {
+  const pay = async (): Promise<void> => {
+    for (; !load.isOver; load.transfers++) await transfer(client, twoOf(accounts));
+  };
+  await Promise.all(Array.from({ length: AUDITED_IN_FLIGHT }, pay));
 }
 
 /** Reads some accounts in one transaction, again and again, while transfers run among them. */
@@ -150,10 +228,14 @@ async function audit({ pids }: RealCluster, client: KvClient): Promise<object[]>
   }));
 }
 
-async function checkTotal(client: KvClient, namespace: string = SERIAL.namespace): Promise<void> {
+async function totalOf(client: KvClient, options: ScanOptions): Promise<number> {
   let total = 0;
-  for await (const entry of client.scan({ namespace })) total += Number(entry.text());
-  const surplus = total - accounts * OPENING_BALANCE;
+  for await (const entry of client.scan({ ...SERIAL, ...options })) total += Number(entry.text());
+  return total;
+}
+
+async function checkTotal(client: KvClient, namespace: string = SERIAL.namespace): Promise<void> {
+  const surplus = (await totalOf(client, { namespace })) - accounts * OPENING_BALANCE;
   if (surplus !== 0)
     throw new Error(`the total of all accounts in ${namespace} has changed by ${surplus}`);
 }
@@ -167,13 +249,10 @@ async function restore(cluster: RealCluster, client: KvClient): Promise<object> 
     return Math.round(performance.now() - startMs);
   };
   const load = { isOver: false, transfers: 0 };
-  const keepPaying = async (): Promise<void> => {
-    for (; !load.isOver; load.transfers++) await transfer(client, twoOf(accounts));
-  };
   try {
     const [backupMs] = await Promise.all([
       timed(['backup', 'create', dir]).finally(() => (load.isOver = true)),
-      ...Array.from({ length: AUDITED_IN_FLIGHT }, keepPaying),
+      keepPaying(client, load),
     ]);
     const restoreMs = await timed(['restore', dir, '-n', SERIAL.namespace, '--as', 'restored']);
     await checkTotal(client, 'restored');
@@ -212,21 +291,39 @@ async function compete(cluster: RealCluster): Promise<object> {
   }
 }
 
+async function report(part: string, title: string, measure: () => Promise<object[]>) {
+  if (parts.includes(part)) printReport(title, await measure(), flags);
+}
+
 await withSerialCluster(async (cluster, client) => {
-  const etcd = await startEtcdIfInstalled();
+  const etcd = parts.includes('transfers') ? await startEtcdIfInstalled() : undefined;
   try {
     await open(client, etcd);
-    await compare(casesOf(cluster, client, etcd));
+    const cases = casesOf(cluster, client, etcd);
+    await inTurns([...cases.values()], { inFlight: IN_FLIGHT[0], durationMs: warmUpMs });
+    if (parts.includes('transfers')) await compare(cases);
   } finally {
     await etcd?.stop();
   }
-  printReport(`audits of ${AUDITED} busy accounts`, await audit(cluster, client), flags);
+  await report('audits', `audits of ${AUDITED} busy accounts`, () => audit(cluster, client));
+  await report('audits', `scans of ${accounts} busy accounts`, () => auditAll(cluster, client));
+  await report('audits', 'getMany, against single gets', () => readGiven(cluster, client));
   await checkTotal(client);
-  printReport(
-    'a backup during transfers, and its restore',
-    [await restore(cluster, client)],
-    flags,
+  await report('restore', 'a backup during transfers, and its restore', async () => [
+    await restore(cluster, client),
+  ]);
+  await report('rivals', `${RIVALS} clients read and write one key`, async () => [
+    await compete(cluster),
+  ]);
+  const shapes = await Shapes.open(cluster);
+  await report('payments', `payments, ${IN_FLIGHT[0]} in flight`, async () => {
+    await shapes.payments(warmUpMs / 3);
+    return await shapes.payments(durationMs);
+  });
+  await report('hot-keys', 'transaction() on two hot keys', () => shapes.hotKeys(durationMs));
+  await shapes.close();
+  await report('top-ten', `the top ten after ${DELETES} deletes`, () =>
+    topTen(cluster, durationMs),
   );
-  printReport(`${RIVALS} clients read and write one key`, [await compete(cluster)], flags);
 });
 process.exit();

@@ -11,17 +11,25 @@ const TURN_MS = 2_000;
 export interface Case {
   readonly pids: readonly number[];
   readonly operate: (n: number) => Promise<unknown>;
+  /** Replaces the number that all cases share. */
+  readonly inFlight?: number;
+}
+
+interface Load {
+  readonly inFlight: number;
+  readonly durationMs: number;
+  readonly turnMs?: number;
 }
 
 /** Returns the figures of each case. They take turns, so a change of machine speed hits all. */
 export async function inTurns(
   cases: readonly Case[],
-  { inFlight, durationMs }: { readonly inFlight: number; readonly durationMs: number },
+  { durationMs, turnMs = TURN_MS, ...shared }: Load,
 ): Promise<Round[]> {
   const rounds = cases.map((): Round[] => []);
-  for (let leftMs = durationMs; leftMs > 0; leftMs -= TURN_MS)
-    for (const [at, { pids, operate }] of cases.entries()) {
-      const loop = { pids, inFlight, durationMs: Math.min(TURN_MS, leftMs) };
+  for (let leftMs = durationMs; leftMs > 0; leftMs -= turnMs)
+    for (const [at, { pids, operate, inFlight = shared.inFlight }] of cases.entries()) {
+      const loop = { pids, inFlight, durationMs: Math.min(turnMs, leftMs) };
       rounds[at]!.push(await closedLoop(loop, operate));
     }
   return rounds.map(meanOf);
@@ -39,6 +47,15 @@ function meanOf(rounds: readonly Round[]): Round {
     clientCpuUs: mean('clientCpuUs'),
     failed: sum('failed'),
   };
+}
+
+/** Divides a figure of one round by that of another. It is empty if a case did not run. */
+export function ratioOf(
+  figure: keyof Round,
+  over: Round | undefined,
+  under: Round | undefined,
+): string {
+  return over === undefined || under === undefined ? '' : (over[figure] / under[figure]).toFixed(2);
 }
 
 export async function withSerialCluster<T>(

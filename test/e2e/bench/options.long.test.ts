@@ -19,10 +19,10 @@ it.each(BENCHMARKS)('%s refuses an unknown option in one line', (name) =>
 );
 
 it.each([
-  ['rates --size', '--size'],
-  ['rates --size --json', '--size'],
-  ['rates --size huge', '--size'],
-  ['rates --json stray', 'stray'],
+  ['paused --size', '--size'],
+  ['paused --size --json', '--size'],
+  ['paused --size huge', '--size'],
+  ['paused --json stray', 'stray'],
   ['store --rounds many', '--rounds'],
   ['store --only nothing', '--only'],
   ['dashboard --frames many', '--frames'],
