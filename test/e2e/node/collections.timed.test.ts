@@ -77,20 +77,28 @@ it('a backlog does not send later requests to the old generation', async () => {
   expect(Math.abs(parseInt(stdout))).toBeLessThan(1024 * 1024);
 });
 
-/** Counts the full collections of a program with a cache, while 200 MiB of its buffers grow old and die. */
-async function collectionsBeside(cacheMiB: number, isCounted: boolean): Promise<number> {
+/** A turn of a program in which 200 MiB of buffers grow old and die. */
+const AGEING_BUFFERS = `
+  kept[turn % 50] = Buffer.allocUnsafeSlow(2 ** 19);
+  for (let n = 0; n < 64; n++) globalThis.young = Buffer.allocUnsafeSlow(2 ** 15);`;
+/** A turn that gives no reason for a full collection. */
+const YOUNG_OBJECTS = 'for (let n = 0; n < 64; n++) globalThis.young = new Array(4096);';
+const AS_A_NODE = 'heap.countBuffersWithHeap();';
+
+/** Counts the full collections in the last 400 turns of a program that has a cache. */
+async function collectionsBeside(cacheMiB: number, turn: string, setUp = ''): Promise<number> {
   const program = `
     import { setImmediate } from 'node:timers/promises';
+    import v8 from 'node:v8';
     const heap = await import(${JSON.stringify(HEAP)});
     heap.tuneHeap();
-    if (${isCounted}) heap.countBuffersWithHeap();
+    ${setUp}
     globalThis.live = Array.from({ length: 300_000 }, (_, id) => ({ id }));
     globalThis.cache = new ArrayBuffer(${cacheMiB} * 2 ** 20);
     const kept = [];
     for (let turn = 0; turn < 500; turn++) {
       if (turn === 100) console.log('warm');
-      kept[turn % 50] = Buffer.allocUnsafeSlow(2 ** 19);
-      for (let n = 0; n < 64; n++) globalThis.young = Buffer.allocUnsafeSlow(2 ** 15);
+      ${turn}
       await setImmediate();
     }`;
   const flags = ['--max-old-space-size=2048', '--trace-gc', '--input-type=module'];
@@ -99,13 +107,14 @@ async function collectionsBeside(cacheMiB: number, isCounted: boolean): Promise<
 }
 
 it('buffers that grow old cause few full collections beside a usual cache', async () => {
-  expect(await collectionsBeside(1_024, false)).toBeGreaterThan(2);
-  expect(await collectionsBeside(1_024, true)).toBeLessThan(2);
+  expect(await collectionsBeside(1_024, AGEING_BUFFERS)).toBeGreaterThan(2);
+  expect(await collectionsBeside(1_024, AGEING_BUFFERS, AS_A_NODE)).toBeLessThan(2);
 });
 
 it('a cache that is far larger than the heap does not keep V8 collecting', async () => {
-  const usual = await collectionsBeside(5_120, false);
-  expect(await collectionsBeside(5_120, true)).toBeLessThan(1.5 * usual);
+  const alwaysOn = `v8.setFlagsFromString('--external-memory-accounted-in-global-limit');`;
+  expect(await collectionsBeside(5_120, YOUNG_OBJECTS, alwaysOn)).toBeGreaterThan(2);
+  expect(await collectionsBeside(5_120, YOUNG_OBJECTS, AS_A_NODE)).toBe(0);
 });
 
 it('V8 does not start to shrink the heap of a node, as it does for other programs', async () => {
