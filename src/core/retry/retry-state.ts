@@ -61,7 +61,7 @@ const SILENT: ReadonlySet<string> = new Set([
  * - Only the issuer of a version restamps it, because only the issuer knows that the call is open.
  * - In `lww`, it does so even after an attempt without a reply. That attempt has a lower version
  *   than the one that is acknowledged. In the other modes the version identifies the request, so a
- *   new one could apply it twice.
+ *   new one could apply it twice, unless a final refusal has ruled out every copy of the old one.
  * - An outcome is `not_applied` only if every attempt said so.
  */
 export class RetryState {
@@ -175,8 +175,9 @@ export class RetryState {
     this.markAsRetry();
   }
 
-  /** Whether the reply to `sent` rules out every attempt, even one that is still running. */
+  /** Whether the reply to `sent` ends the operation, and rules out even an attempt that is still running. */
   isFinal(sent: ClientRequest, error: KvError): boolean {
+    if (this.restampsFreely(error)) return false;
     const isRetryOrId =
       sent.kind === 'transact' && (sent.isRetry === true || sent.id !== undefined);
     return isFinalRefusal(error, isRetryOrId) && this.#leftBehind === undefined;
@@ -184,11 +185,11 @@ export class RetryState {
 
   /**
    * Whether the write may be restamped after this error even if an earlier attempt got no reply.
-   * That is safe only in `lww`, and only for the issuer of the version.
+   * That is safe only in `lww` or after a final refusal, and only for the issuer of the version.
    */
-  restampsFreely({ supersededBy, replicas }: KvError): boolean {
+  restampsFreely({ supersededBy, replicas, isFinal }: KvError): boolean {
     if (supersededBy === undefined || !this.ownsVersion) return false;
-    if (this.#request.kind === 'transact') return false;
+    if (this.#request.kind === 'transact') return isFinal === true;
     // Only in `lww` does a coordinator name both a newer version and the replicas that hold it.
     if (replicas.some(({ state }) => state === 'superseded')) return true;
     return this.#rules.modeOf(this.#request.namespace) === 'lww';

@@ -221,4 +221,24 @@ describe.each([
     expect(await run()).toBe(true);
     expect(await read(seat)).toEqual(['bob']);
   });
+
+  it.each(['n1', 'n2', 'n3'])('lets that client book once, although %s pauses', async (name) => {
+    const { cluster, call, wait, read, commit } = await takenSeat();
+    const { client: kv, process } = cluster.client('slow');
+    process.jumpClock(-30_000);
+    await wait(100);
+    const { process: node } = cluster.at(name);
+    const book = async (t: TransactionScope): Promise<void> => {
+      const { found } = await t.get(seat);
+      node.pause();
+      t.put(seat, found ? 'bob' : 'nobody');
+      t.add(`${seat}:bookings`, 1);
+    };
+    const options = { namespace: NAMESPACE, ...ID };
+    await call(commit([], [present(seat)]));
+    await cluster.run(tag ? kv.transaction('t', book, options) : kv.transaction(book, options));
+    node.resume();
+    await wait(3_000);
+    expect(await read(seat, `${seat}:bookings`)).toEqual(['bob', '1']);
+  });
 });

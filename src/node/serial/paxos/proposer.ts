@@ -537,6 +537,7 @@ export class Proposer {
     // this command, so `#fail` adds the outcome.
     else if (
       effect.kind === 'refused' &&
+      effect.error.isFinal !== true &&
       ['KV_SUPERSEDED', 'KV_NOT_READY'].includes(effect.error.code)
     )
       this.#fail(waiting, effect.error);

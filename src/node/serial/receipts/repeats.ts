@@ -50,11 +50,12 @@ export function sumsAsGiven({ writes, given }: Write, sums: readonly bigint[]): 
  */
 export function refusalOf(
   { id, isRetry, writes }: Write,
-  { code, message, hints, condition }: KvError,
+  { code, message, hints, condition, supersededBy }: KvError,
   isStored = isRetry || isUserId(id),
 ): Effect {
   const isFinal = isStored || writes.length === 0;
-  return { kind: 'refused', error: new KvError(code, message, { hints, condition, isFinal }) };
+  const error = new KvError(code, message, { hints, condition, supersededBy, isFinal });
+  return { kind: 'refused', error };
 }
 
 /** Returns the effect of a call whose id has a receipt. */
@@ -66,7 +67,7 @@ export function repeatOf(write: Write, receipt: Receipt): Effect {
       return refusalOf(write, new KvError('KV_CONDITION_FAILED', message), true);
     // Another call may only have a slow clock. If its client still waits, it sends a newer version.
     const error = new KvError('KV_SUPERSEDED', message, { supersededBy: cancellation.upTo });
-    return { kind: 'refused', error };
+    return refusalOf(write, error, true);
   }
   const { result, isRepeat } = resultOf(receipt, write.firstVersion);
   // A receipt from before metadata format 13 has the order of its first call.
