@@ -1,4 +1,4 @@
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { KvClient } from '../../../src/client/client.js';
 import { Dispatcher } from '../../../src/client/operations/dispatcher.js';
 import { KvError } from '../../../src/core/errors.js';
@@ -9,6 +9,7 @@ import { StepDraft } from '../../../src/node/serial/transactions/step-draft.js';
 import { StepRouter } from '../../../src/node/serial/transactions/step-router.js';
 import { TransactionCoordinator } from '../../../src/node/serial/transactions/transaction-coordinator.js';
 import { InFlight } from '../../../src/restore/by-node/in-flight.js';
+import { Payers } from '../../../src/sim/bank/payers.js';
 import { Reading } from '../../../src/sim/bank/reading.js';
 import { ACCOUNTS, SHOP } from '../../../src/sim/bank/transfer.js';
 import { utf8Decode } from '../../../src/stdx/bytes.js';
@@ -119,10 +120,16 @@ const noCancellations = inMethod(
     },
 );
 
-/** The nodes freeze in turn, for less than the time of a request. */
-const FREEZES = Array.from(
-  { length: 8 },
-  (_, i) => `at ${1 + 2 * i}s pause n${1 + (i % 3)} for 1500ms`,
+/** One node freezes often, for less than the time of a request. If all did, all would shed load. */
+const FREEZES = Array.from({ length: 5 }, (_, i) => `at ${1 + 2 * i}s pause n1 for 1500ms`);
+
+const manyBookings = inMethod(
+  Payers.prototype,
+  'trade',
+  () =>
+    function (this: Payers, ...[caller, , other]) {
+      return this.book(caller, other);
+    },
 );
 
 const uncorrected = inMethod(InFlight.prototype, 'correct', () => () => Promise.resolve());
@@ -174,14 +181,10 @@ describe('the bank catches it when', () => {
   });
 
   it('a function that has returned without a write writes later', async () => {
-    const run = { ...CALM, ...scripted('nodes 3', ...FREEZES) };
-    const found = await expectCaught({
-      plant: noCancellations,
-      rule: 'books-differ',
-      // With most seeds, the freezes make all nodes shed load, with or without the bug.
-      seeds: [7],
-      ...run,
-    });
+    onTestFinished(manyBookings());
+    const run = { ...CALM, minutes: 0.2, ...scripted('nodes 3', ...FREEZES) };
+    const hunt = { plant: noCancellations, rule: 'books-differ', seeds: 3 } as const;
+    const found = await expectCaught({ ...hunt, ...run });
     expect(found.violations[0]?.message).toMatch(/seat.* ended as not_applied, and was applied/);
   });
 
