@@ -63,6 +63,7 @@ export class Auditors {
     const open = () => caller.client.snapshot({ leaseMs: SNAPSHOT.leaseMs, ...SERIAL });
     const snapshot = await teller.call(caller, { kind: 'snapshot()', reads: EVERYWHERE }, open);
     if (snapshot instanceof KvError) return;
+    const opening = { startMs, endMs: scheduler.nowMs() };
     const reading = new Reading();
     teller.note('snapshot', reading, { startMs, cutMs: snapshot.cutMs });
     const scan = (prefix: string, reads = [prefix]) => {
@@ -86,7 +87,7 @@ export class Auditors {
         pick(reads, random),
         ...HOLDS.map(([, prefix]) => scan(prefix)),
       ]) {
-        const end = await teller.call<unknown>(caller, { sinceMs: startMs, ...call }, run);
+        const end = await teller.call<unknown>(caller, { opening, ...call }, run);
         if (end instanceof KvError && ++failures === SNAPSHOT.failures) return;
       }
       await pause(caller.process, random.nextFloat() * SNAPSHOT.pauseMs);

@@ -1,6 +1,6 @@
 import { expected, KvError } from '../../core/errors.js';
 import { assert } from '../../stdx/assert.js';
-import { needsOf, type CallKeys } from '../data-centres/ended-operation.js';
+import { needsOf, type CallKeys, type EndedOperation } from '../data-centres/ended-operation.js';
 import type { ModeClient, ModeParts } from '../run/mode-workload.js';
 import { NAMESPACE } from '../serial/serial-calls.js';
 import type { TimedReading } from './commit-order.js';
@@ -11,7 +11,7 @@ import type { Terms, Transfer } from './transfer.js';
 /** A call, and the keys by which its failure is judged. */
 interface Call extends CallKeys {
   readonly kind: string;
-  readonly sinceMs?: number;
+  readonly opening?: EndedOperation['opening'];
 }
 
 /** One call that makes a transfer. */
@@ -89,7 +89,7 @@ export class Teller {
 
   /** Makes a call of the library, and has it judged by the keys that it uses. */
   async call<T>({ name }: ModeClient, call: Call, run: () => Promise<T>): Promise<T | KvError> {
-    const { kind, sinceMs, ...keys } = call;
+    const { kind, opening, ...keys } = call;
     const startMs = this.#nowMs();
     const end = await run().catch(expected);
     const error = end instanceof KvError ? end : undefined;
@@ -100,7 +100,7 @@ export class Teller {
     this.#parts.levels.ended({
       result: error ?? [],
       isRefused,
-      sinceMs,
+      opening,
       ...about,
       ...needsOf(keys),
     });

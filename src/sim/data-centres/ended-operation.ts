@@ -19,8 +19,8 @@ export interface EndedOperation {
   readonly isRefused?: boolean | undefined;
   readonly level: string;
   readonly startMs: number;
-  /** Set for a read of a snapshot: when that was opened. */
-  readonly sinceMs?: number | undefined;
+  /** Set for a read of a snapshot: when its opening began and ended. */
+  readonly opening?: { readonly startMs: number; readonly endMs: number } | undefined;
   /** Its id in the `lww` history. */
   readonly id?: number | undefined;
   /** The versions that it wrote or read, or why it failed. */

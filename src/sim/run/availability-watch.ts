@@ -138,20 +138,21 @@ export class AvailabilityWatch {
    * nodes have worked at its opening, and do now, the error must say that it has ended.
    */
   #hasLostSnapshot(operation: TimedOperation, { code }: KvError, now: readonly Sample[]): boolean {
-    const { sinceMs, endMs } = operation;
-    if (sinceMs === undefined) return false;
+    if (operation.opening === undefined) return false;
+    const { startMs: sinceMs, endMs: openedMs } = operation.opening;
     const states = this.#states;
-    const isCalm = ({ faults, view, working }: Sample): boolean =>
-      faults.length === 0 &&
-      view?.metadata.members.every(({ name }) => working.includes(name)) === true;
-    const opening = states.between(sinceMs, sinceMs + SAMPLE_MS);
-    if (code !== 'KV_SNAPSHOT_ENDED' && [...opening, ...now].every(isCalm)) return false;
     // If no side of a partition has all ranges, the snapshot loses those of the other side.
     const isSplit = (sample: Sample): boolean =>
       sample.faults.some(cutsLinks) &&
       states.isOutOfReach({ ...operation, needs: EVERYWHERE }, sample);
+    const opening = states.between(sinceMs, openedMs + SAMPLE_MS);
     if (code === 'KV_UNAVAILABLE' && opening.some(isSplit)) return true;
-    const since = states.between(sinceMs, endMs + SAMPLE_MS);
+    const isCalm = ({ faults, view, working }: Sample): boolean =>
+      faults.length === 0 &&
+      view?.metadata.members.every(({ name }) => working.includes(name)) === true;
+    const start = states.between(sinceMs, sinceMs + SAMPLE_MS);
+    if (code !== 'KV_SNAPSHOT_ENDED' && [...start, ...now].every(isCalm)) return false;
+    const since = states.between(sinceMs, operation.endMs + SAMPLE_MS);
     const stranded = this.#locks.strandedNeeds({ ...operation, startMs: sinceMs });
     return [operation.needs, ...stranded].some(
       (needs) => !states.isReachableThroughout({ ...operation, needs }, since),

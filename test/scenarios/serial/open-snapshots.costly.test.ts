@@ -192,6 +192,27 @@ describe('an open snapshot', () => {
     expect((await cluster.failure(kv.snapshot({ timeoutMs: 500 }))).row.retryable).toBe(true);
   });
 
+  it('loses no range whose replica is up, but out of reach for some seconds', async () => {
+    const { cluster, kv, run, keyOn, wait } = await snapshotCluster({ replication: { dc1: 1 } });
+    const keys = [keyOn('n2'), keyOn('n3')];
+    for (const key of keys) await run(kv.put(key, 'old'));
+    const { process } = cluster.at('n3');
+    process.pause();
+    const opening = kv.snapshot();
+    await wait(SNAPSHOT_LIMITS.silentMs + 500);
+    process.resume();
+    const snapshot = await run(opening);
+    expect(textsOf(await run(snapshot.getMany(keys)))).toEqual(['old', 'old']);
+  });
+
+  it('opens without the range of a replica that stays frozen', async () => {
+    const { cluster, kv, run, keyOn } = await snapshotCluster({ replication: { dc1: 1 } });
+    await run(kv.put(keyOn('n2'), 'old'));
+    cluster.at('n3').process.pause();
+    await cluster.until(() => ['n1', 'n2'].every((name) => cluster.sees(name, 'n3') !== 'up'));
+    expect(await run(textIn(await run(kv.snapshot()), keyOn('n2')))).toBe('old');
+  });
+
   it('fails only the keys of a lost range and of a lost decider, as getMany does', async () => {
     const { cluster, kv, run, hooks, call, keyOn, wait } = await snapshotCluster({
       replication: { dc1: 1 },

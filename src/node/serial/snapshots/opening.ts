@@ -5,6 +5,7 @@ import type { Moment, SnapshotStep } from '../../../core/serial/snapshot-message
 import { pause } from '../../../env/pause.js';
 import type { Random } from '../../../env/random.js';
 import { within } from '../../../env/within.js';
+import { namesText } from '../../../stdx/wording.js';
 import { observeReply, type OperationContext } from '../../routing/operation-context.js';
 import type { ReplicaPlanCache } from '../../routing/replica-plan-cache.js';
 import type { Voters } from '../paxos/voters.js';
@@ -127,6 +128,29 @@ export class Opening {
       const { nodeId } = plan.replicas[replica]!;
       return !this.absent.has(nodeId) && others?.has(nodeId) !== true;
     });
+  }
+
+  /**
+   * Fails if a range lacks only nodes that are late, but up. Another coordinator or a later opening may
+   * reach them, whereas this snapshot would lack the range until it ends.
+   * @throws KvError
+   */
+  checkLateNodes(): void {
+    const { router } = this.#call.context;
+    const isLate = (nodeId: NodeId): boolean =>
+      this.absent.get(nodeId)?.code === 'KV_READ_TIMEOUT' &&
+      router.livenessOf(nodeId).state === 'up';
+    const late = new Set(this.absent.keys().filter(isLate));
+    for (const range of late.size === 0 ? [] : this.#participants.rangesOf(late)) {
+      const nodes = range.plan.replicas.map(({ nodeId }) => nodeId);
+      const mayVote = (at: number): boolean => late.has(nodes[at]!) || !this.absent.has(nodes[at]!);
+      if (this.hasQuorum(range) || !range.isQuorum(mayVote)) continue;
+      const names = namesText(
+        nodes.filter((one) => late.has(one)).map((one) => router.nameOf(one)),
+      );
+      const message = `the snapshot did not open in time, because it had no reply from ${names}; retry`;
+      throw new KvError('KV_READ_TIMEOUT', message, { hints: ['kv status'] });
+    }
   }
 
   /** Whether a range would lose its quorum without these nodes. */

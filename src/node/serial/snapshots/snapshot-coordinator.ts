@@ -148,8 +148,10 @@ export class SnapshotCoordinator {
     const opening = new Opening(call, participants, this.#parts.random);
     try {
       const cut = await opening.cut();
+      opening.checkLateNodes();
       await opening.pass({ action: 'barrier' }, cut);
       const moment = await opening.pass({ action: 'seal', leaseMs: heldMs(leaseMs) }, cut);
+      opening.checkLateNodes();
       if (!rangesOf(call).some((range) => opening.hasQuorum(range)))
         throw this.#noQuorum(opening.absent);
       opening.close(opening.absent.keys());

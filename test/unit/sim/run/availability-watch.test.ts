@@ -71,7 +71,7 @@ interface Call extends CallKeys {
   readonly second: number;
   readonly tookMs?: number;
   readonly isInRush?: boolean;
-  /** When its snapshot was opened. */
+  /** When its snapshot began to open, which takes two seconds. */
   readonly sinceSecond?: number;
   readonly result?: TimedOperation['result'];
 }
@@ -93,13 +93,15 @@ async function verdictsOf(
       const { second, tookMs = 5_000, result = TIMEOUT } = call;
       const client = call === calls.at(-1) ? 'c1' : 'c2';
       const startMs = scheduler.nowMs() + second * 1000;
+      const sinceMs = scheduler.nowMs() + (call.sinceSecond ?? 0) * 1000;
       if (call.isInRush === true) watch.rushes.push({ startMs, endMs: startMs + tookMs });
       watch.ended({
         client,
         startMs,
         endMs: startMs + tookMs,
         result,
-        sinceMs: call.sinceSecond && scheduler.nowMs() + call.sinceSecond * 1000,
+        opening:
+          call.sinceSecond === undefined ? undefined : { startMs: sinceMs, endMs: sinceMs + 2_000 },
         ...needsOf(call),
         ...common,
       });
@@ -186,6 +188,23 @@ it('judges a call that has outlasted the default timeout by its whole time', asy
   const rows = [{ calls }, { calls, lines: 'at 11s partition n1 | n2 | n3 for 10s' }];
   const cluster = await BootedCluster.of(3, 1, withLittleUpkeep);
   expect(await verdictsOf(cluster, rows)).toEqual(['violation', 'not judged']);
+});
+
+it('excuses the ranges that a snapshot lacks only if the cluster was split while it opened', async () => {
+  const cluster = await BootedCluster.of(5, 1, withLittleUpkeep);
+  const key = cluster.keyWhere('n1', (owners) => ['n1', 'n2'].every((one) => owners.includes(one)));
+  const result = new KvError('KV_UNAVAILABLE', 'absent when the snapshot opened');
+  const calls = [{ second: 20, sinceSecond: 5, reads: [key], result }];
+  const rows = [
+    [{ lines: 'at 6s partition n1,n2 | n3,n4,n5 for 4s', calls }, 'lost-snapshot'],
+    [{ lines: 'at 8s partition n1,n2 | n3,n4,n5 for 4s', calls }, 'violation'],
+    [{ lines: 'at 6s partition n5 | n1,n2,n3,n4 for 4s', calls }, 'violation'],
+  ] as const;
+  const verdicts = await verdictsOf(
+    cluster,
+    rows.map(([row]) => row),
+  );
+  expect(verdicts).toEqual(rows.map(([, wanted]) => wanted));
 });
 
 it('excuses the end of a snapshot only if no quorum has worked since it was opened', async () => {
