@@ -282,6 +282,11 @@ export function attemptMsOf(request: ClientRequest): number {
   return LIMITS.requestMs + transactionMs(request);
 }
 
+/** Whether a server shows its client that it is busy while it runs this request. */
+export function mayWaitForLocks({ kind }: ClientRequest): boolean {
+  return kind === 'transact' || kind === 'snapshot';
+}
+
 /** Counts the bytes of a request's keys, values and context. */
 export function payloadBytes(request: ClientRequest): number {
   if (request.kind === 'snapshot')

@@ -1,12 +1,17 @@
 import type { ClientConnection, Endpoint } from '../client/transport.js';
 import { expected, KvError } from '../core/errors.js';
+import { LIMITS } from '../core/limits.js';
 import {
+  attemptMsOf,
   isWrite,
+  mayWaitForLocks,
   payloadBytes,
   resultValueBytes,
+  transactionMs,
   type ClientRequest,
   type ClientResult,
 } from '../core/operations.js';
+import type { Timer } from '../env/clock.js';
 import type { Measures } from '../measures/thread-sampler.js';
 import { StarvationGate } from '../node/admission/starvation-gate.js';
 import { describeNode, nodeAdminCalls } from '../node/node-admin-calls.js';
@@ -40,6 +45,8 @@ type Done<T> = (result: T | KvError) => void;
 /** A request, and the error to report if it gets no response. */
 interface Exchange<T> {
   readonly remainingMs: number;
+  /** If set, the server shows that it is busy, as in a real session, and a silence this long ends the request. */
+  readonly silenceMs?: number | undefined;
   readonly bytes: number;
   /** The error for a timeout or a broken connection. In both cases the request may have arrived. */
   readonly late: (why: string) => KvError;
@@ -65,6 +72,8 @@ export function simConnection(parts: SimConnectionParts): ClientConnection {
   const connection: ClientConnection = {
     endpoint: parts.endpoint,
     state: () => channel.state(),
+    endsSilence: true,
+    heardMs: () => channel.heardMs,
     operate: (request, ms, done) => channel.operate(request, ms, done),
     scan: (request, ms) => channel.call(ms, (target) => serverOf(target).scan(request, ms)),
     changes: (request, ms) => channel.call(ms, (target) => serverOf(target).changes(request, ms)),
@@ -123,6 +132,10 @@ class SimChannel implements Connection {
   /** The machine that was reached last. A load balancer's address has another name. */
   #remote: string;
   routerDc: string | undefined;
+  /** When the server has last shown that it is busy. */
+  heardMs = Number.NEGATIVE_INFINITY;
+  /** The server of the latest request that may wait for locks, and how many of those it runs. */
+  #busy: { readonly server: SimProcess; running: number; timer?: Timer | undefined } | undefined;
 
   constructor(parts: SimConnectionParts) {
     this.#parts = parts;
@@ -173,13 +186,18 @@ class SimChannel implements Connection {
       write
         ? new KvError('KV_WRITE_TIMEOUT', why, { outcome: 'unknown' })
         : new KvError('KV_READ_TIMEOUT', why);
+    const attemptMs = Math.min(remainingMs, attemptMsOf(request));
+    const mayWait = mayWaitForLocks(request);
     this.#exchange<ClientResult>(
       {
-        remainingMs,
+        remainingMs: mayWait ? remainingMs : attemptMs,
+        silenceMs: mayWait ? LIMITS.requestMs + transactionMs(request) : undefined,
         bytes: SMALL_BYTES + payloadBytes(request),
         late,
         serve: (target, reply) => {
-          if (fate !== 'lost') gateOf(target).execute(request, remainingMs, reply);
+          if (fate === 'lost') return;
+          const end = mayWait ? this.#showBusy(target.process, reply) : reply;
+          gateOf(target).execute(request, attemptMs, end);
         },
         bytesOf: (result) => SMALL_BYTES + (resultValueBytes(result) ?? 0),
       },
@@ -188,6 +206,27 @@ class SimChannel implements Connection {
         done(result);
       },
     );
+  }
+
+  /** Signals to the client until the returned function has replied. */
+  #showBusy<T>(server: SimProcess, reply: Done<T>): Done<T> {
+    const { network, process } = this.#parts;
+    if (this.#busy?.server !== server) this.#busy = { server, running: 0 };
+    const busy = this.#busy;
+    const deliver = (): void => {
+      this.heardMs = process.monotonicMs();
+    };
+    const signal = (): void => {
+      busy.timer = busy.running === 0 ? undefined : server.after(LIMITS.busyFrameMs, signal);
+      if (busy.running > 0)
+        network.send({ from: server, to: process, bytes: SMALL_BYTES, deliver });
+    };
+    busy.running += 1;
+    busy.timer ??= server.after(LIMITS.busyFrameMs, signal);
+    return (result) => {
+      busy.running -= 1;
+      reply(result);
+    };
   }
 
   close(): void {
@@ -251,9 +290,14 @@ class SimChannel implements Connection {
       finish(exchange.late(why));
     };
     this.#open.set(lose, target.process);
-    const timer = process.after(exchange.remainingMs, () => {
-      lose('the node did not respond');
-    });
+    const { remainingMs, silenceMs = remainingMs } = exchange;
+    const endMs = process.monotonicMs() + remainingMs;
+    const check = (): void => {
+      const leftMs = Math.min(endMs, this.heardMs + silenceMs) - process.monotonicMs();
+      if (leftMs >= 1) timer = process.after(leftMs, check);
+      else lose('the node did not respond');
+    };
+    let timer = process.after(Math.min(remainingMs, silenceMs), check);
     const request = { from: process, to: target.process, bytes: exchange.bytes };
     // A real connection delivers a request once. A second copy could apply a write after the first
     // copy's reply said `not_applied`.

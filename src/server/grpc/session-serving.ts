@@ -2,7 +2,7 @@ import { Metadata } from '@grpc/grpc-js';
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { METADATA_FORMAT, NAMESPACE_MODES } from '../../core/metadata/cluster-metadata.js';
-import { isWrite } from '../../core/operations.js';
+import { isWrite, mayWaitForLocks } from '../../core/operations.js';
 import type { Caller } from '../../core/security/caller.js';
 import type { Timer } from '../../env/clock.js';
 import {
@@ -157,7 +157,7 @@ export class SessionServing implements StreamService<ClientOp, OpResult> {
 
   serve(op: ClientOp, remainingMs: number, done: (respond: OpResult) => void): void {
     const { id, request } = op;
-    if (request.kind === 'transact' || request.kind === 'snapshot') this.#showBusy();
+    if (mayWaitForLocks(request)) this.#showBusy();
     executeAuthorized(this.#env, this.#arrivalOf(op, remainingMs), (result) => {
       done({ id, result });
     });
