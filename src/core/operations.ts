@@ -274,12 +274,14 @@ export function transactionMs(request: ClientRequest): number {
 
 /**
  * Returns the most time that one node gets for a request, so that another can still serve it. A call
- * that waits in a line gets all its time, because it would otherwise lose its place.
+ * that waits in a line gets all its time, because it would otherwise lose its place. A transaction across
+ * partitions would lose its locks too, and its coordinator gives up early if replicas do not answer.
  */
 export function attemptMsOf(request: ClientRequest): number {
   const isTurn = request.kind === 'snapshot' && request.turn !== undefined;
   if (isTurn || (request.kind === 'transact' && request.waitsInLine === true)) return Infinity;
-  return LIMITS.requestMs + transactionMs(request);
+  const isAcross = request.kind === 'transact' && spansPartitions(request);
+  return (isAcross ? LIMITS.clientTotalMs : LIMITS.requestMs) + transactionMs(request);
 }
 
 /** Whether a server shows its client that it is busy while it runs this request. */

@@ -1,6 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import type { ClientRequest, ClientResult } from '../../core/operations.js';
+import { spansPartitions, type ClientRequest, type ClientResult } from '../../core/operations.js';
 import type { Clock, Timer } from '../../env/clock.js';
 import { LinkedList, type Linked } from '../../stdx/linked-list.js';
 import type { Connections } from '../cluster/connections.js';
@@ -116,7 +116,7 @@ export class StallDetector {
     for (const attempt of attempts) {
       const { health, owner } = attempt;
       if (!health.isStalled || owner === undefined) continue;
-      const dueMs = silentSinceMsOf(attempt) + attempt.replyTime.minMs;
+      const dueMs = silentSinceMsOf(attempt) + patienceMsOf(attempt);
       if (nowMs < dueMs) {
         nextMs = Math.min(nextMs, dueMs);
         continue;
@@ -152,6 +152,13 @@ function checkStall(attempt: Attempt, nowMs: number, pausedMs: number): number {
   if (nowMs < attempt.confirmMs) return attempt.confirmMs;
   health.stalled(silentSinceMs);
   return Infinity;
+}
+
+/** A copy of a transaction across partitions competes for its locks, so another attempt's lateness is no reason to send one. */
+function patienceMsOf({ request, replyTime }: Attempt): number {
+  return request.kind === 'transact' && spansPartitions(request)
+    ? replyTime.lateMs
+    : replyTime.minMs;
 }
 
 function silentSinceMsOf({ connection, health, sentMs }: Attempt): number {

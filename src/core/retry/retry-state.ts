@@ -202,6 +202,7 @@ export class RetryState {
     if (newer === undefined) {
       const step = error.code === 'KV_CONTENDED' ? this.#afterLine(error, moment.nowMs) : undefined;
       if (step !== undefined) return step;
+      if (this.#hasHadItsTime(error)) return { kind: 'give-up', error };
       const delay = this.#schedule?.delayAfter(error, moment.nowMs, moment.spacingMs);
       return delay ?? { kind: 'give-up', error };
     }
@@ -248,6 +249,13 @@ export class RetryState {
     if (this.deadlineMs - nowMs < LAST_ATTEMPT_MS) return { kind: 'give-up', error };
     if (hasMoreTime) return { kind: 'retry', delayMs: 0 };
     return error.reason === 'surplus' ? { kind: 'give-up', error } : undefined;
+  }
+
+  /** What a node has kept for an abort is too little for an attempt, whose outcome would stay unknown. */
+  #hasHadItsTime({ code }: KvError): boolean {
+    const request = this.#request;
+    if (request.kind !== 'transact' || this.timeoutMs > attemptMsOf(request)) return false;
+    return this.isAnswered && (code === 'KV_CONTENDED' || code === 'KV_WRITE_TIMEOUT');
   }
 
   #explainNoRestamp(error: KvError, nowMs: number): string | undefined {

@@ -65,6 +65,8 @@ const MAX_PENDING_READS = 500;
 export class ReplicaRouter {
   readonly monitor: ReplicaMonitor;
   readonly #parts: ReplicaRouterParts;
+  /** The nodes that owe the reply to a probe. */
+  readonly #probed = new Set<NodeId>();
 
   constructor(parts: ReplicaRouterParts) {
     this.#parts = parts;
@@ -170,6 +172,21 @@ export class ReplicaRouter {
     return kind === undefined
       ? done
       : this.monitor.timed({ nodeId, kind, sentMs, key, isDelegated: delegates }, done);
+  }
+
+  /**
+   * Sends a peer a cheap read, one at a time. Only an open request shows that a node is silent, and only
+   * one that waits for no sync shows that it is not.
+   */
+  probe(nodeId: NodeId, place: { readonly namespace: number; readonly key: Uint8Array }): void {
+    if (nodeId === this.ownId || this.#probed.has(nodeId)) return;
+    const { metadata, hlc } = this.#parts;
+    const epoch = metadata.current()?.metadata.epoch ?? 0;
+    const request = { kind: 'read', epoch, mode: 'digest', stamp: hlc.read(), ...place } as const;
+    this.#probed.add(nodeId);
+    this.send(nodeId, { request, remainingMs: LIMITS.requestMs }, () =>
+      this.#probed.delete(nodeId),
+    );
   }
 
   /**

@@ -15,7 +15,6 @@ import { OperationTimer } from '../routing/operation-timers.js';
 import { provesNotApplied } from '../routing/replica-outcome.js';
 import { withOutcome } from './paxos/round-failure.js';
 import { noteOf, type ProposerParts } from './paxos/round.js';
-import { probe } from './transactions/quorum-checks.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
 import { votersOf } from './paxos/voters.js';
 
@@ -146,7 +145,7 @@ export function hedgeForward<T>(
   // A forwarded request takes several round trips without a reply. A reply to a cheap read shows
   // that the owner is busy, not silent.
   const ask = (): void => {
-    probe(context, nodeId, address);
+    router.probe(nodeId, { namespace: address.namespace, key: address.partition });
     watch();
   };
   const timer = new OperationTimer({
@@ -189,7 +188,7 @@ export function forwardStep(
       done(
         new KvError(reply.code, reply.message, {
           reason:
-            deadlineMs - clock.monotonicMs() > SERIAL_LIMITS.abortMs ? 'surplus' : 'contention',
+            deadlineMs - clock.monotonicMs() > SERIAL_LIMITS.replyMs ? 'surplus' : 'contention',
         }),
       );
     else done(forwardFailure(router.nameOf(nodeId), reply, step.kind !== 'lockTable'));

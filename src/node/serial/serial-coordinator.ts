@@ -89,11 +89,7 @@ export class SerialCoordinator {
         borrowerOf(address).add(step, submission);
       else this.#submit(address, submission);
     });
-    this.step = (task, step) => {
-      const running = steps.run(task, step);
-      // A `decide` that is given up might still be sent, and commit.
-      return step.kind === 'decide' ? running : unlessFrozen(parts.context, task, running);
-    };
+    this.step = (task, step) => unlessFrozen(parts.context, task, steps.run(task, step));
     this.#resolver = new Resolver(parts, this.step);
     const { context, contended, counters } = parts;
     const shared = { context, step: this.step, resolver: this.#resolver };

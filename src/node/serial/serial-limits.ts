@@ -57,9 +57,10 @@ export const SERIAL_LIMITS = {
   turnMs: 1_000,
   /** How long after a failed transaction a node tests the quorum of every decider first. */
   doubtMs: 10_000,
-  /** The time that a transaction keeps for its abort. */
-  abortMs: 100,
-  /** How often a large call checks on a partition that it waits for, and the silence after which it gives up. */
+  /** The time that a call keeps to report its failure, and that an attempt keeps for its abort too. */
+  replyMs: 100,
+  abortMs: 500,
+  /** How often a call checks on a partition that it waits for, and the silence after which it gives up. */
   frozen: { pollMs: 250, silentMs: 1_500 },
   /** The first and the longest pause between two questions about an intent. */
   askMs: { firstMs: 5, maxMs: 50 },

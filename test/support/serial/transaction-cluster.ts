@@ -85,7 +85,7 @@ export async function transactionCluster(
   spy.mockImplementation(function (this: StepRouter, task: StepTask, step: Step) {
     const run = (): Promise<StepResult> => right.call(this, task, step);
     const late = (): Promise<StepResult> =>
-      right.call(this, { ...task, deadlineMs: undefined }, step);
+      right.call(this, { ...task, deadlineMs: undefined, isGivenUp: undefined }, step);
     if (task.isForwarded === true) return run();
     const intercepted = hooks.intercept?.(step, utf8Decode(task.partition), late);
     if (intercepted !== undefined) task.onSent?.();

@@ -38,6 +38,8 @@ export interface Submission {
   readonly reroute?: ((mayApply: boolean) => boolean) | undefined;
   /** Called before each proposal that may hold the command's effect. */
   readonly onSent?: (() => void) | undefined;
+  /** Once this is true, the command fails instead of being proposed. */
+  readonly isGivenUp?: (() => boolean) | undefined;
   /** Called exactly once, by the deadline. */
   readonly done: (result: CompletedCommand | KvError) => void;
 }

@@ -322,11 +322,7 @@ export class Proposer {
     const seen = basis.keys.map((key) => draft.recordOf(key)?.version);
     round.repair(basis, draft);
     draft.expire(versions[0]!);
-    // After a pause of the process, the replies to the prepare are handled before the timers fire.
-    // Expire overdue commands here, so that none is proposed after its deadline.
-    const nowMs = this.#parts.context.clock.monotonicMs();
-    for (const { submission, timer } of batch)
-      if (submission.deadlineMs <= nowMs) timer.owner.onTimer();
+    this.#failUnwanted(batch, round);
     this.#gather(batch, basis.quorumState.lockTable);
     // A command that timed out during the prepare was reported as not applied, so it must not run.
     const live = batch.filter((waiting) => this.#waiting.has(waiting));
@@ -379,6 +375,19 @@ export class Proposer {
     for (const [at, waiting] of live.entries()) this.#complete(waiting, effects[at]!, round);
     this.noteLockTable(lockTable);
     return true;
+  }
+
+  /**
+   * Fails the commands that must not be proposed any more. After a pause of the process, the replies to
+   * the prepare are handled before the timers fire.
+   */
+  #failUnwanted(batch: readonly QueuedCommand[], round: Round): void {
+    const nowMs = this.#parts.context.clock.monotonicMs();
+    for (const waiting of batch) {
+      const { deadlineMs, isGivenUp } = waiting.submission;
+      if (deadlineMs <= nowMs) waiting.timer.owner.onTimer();
+      else if (isGivenUp?.() === true) this.#fail(waiting, timeoutOf('write', round));
+    }
   }
 
   #runEach(

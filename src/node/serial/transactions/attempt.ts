@@ -51,6 +51,8 @@ interface AttemptPlan extends Pick<Part, 'fromMs' | 'passedMs'> {
   readonly anchor: Participant;
   readonly roles: Roles;
   readonly holdMs: number;
+  /** For its steps up to `decide`. The rest of the call's time is kept for an abort. */
+  readonly deadlineMs: number;
 }
 
 export type ResultOf<K extends StepResult['kind']> = Extract<StepResult, { readonly kind: K }>;
@@ -77,8 +79,8 @@ export class TransactionAttempt {
 
   /** @throws KvError whose outcome says whether the attempt may have committed */
   async run(): Promise<ResultOf<'ended' | 'repeated' | 'aborted' | 'declined'>> {
-    const { context, resolver } = this.#parts;
-    const deadlineMs = stepDeadlineMs(this.#call, context.clock.monotonicMs());
+    const { resolver } = this.#parts;
+    const { deadlineMs } = this.#plan;
     let end = await this.#intendAll(deadlineMs).catch(expected);
     end ??= await this.#decide(deadlineMs).catch(expected);
     const result = end instanceof KvError && this.#mayCommit ? await this.#abort(end) : end;
@@ -135,8 +137,13 @@ export class TransactionAttempt {
     const onSent = (): void => {
       this.#mayCommit = true;
     };
-    const task = { namespace, partition, deadlineMs, trace, onSent };
-    return await this.#parts.step(task, this.#decideStep());
+    let isOver = false;
+    const task = { namespace, partition, deadlineMs, trace, onSent, isGivenUp: () => isOver };
+    try {
+      return await this.#parts.step(task, this.#decideStep());
+    } finally {
+      isOver = true;
+    }
   }
 
   #decideStep(): StepOf<'decide'> {
@@ -239,6 +246,7 @@ export class TransactionAttempt {
 export function stepDeadlineMs(
   { deadlineMs }: Pick<CallTask, 'deadlineMs'>,
   nowMs: number,
+  keptMs: number = SERIAL_LIMITS.replyMs,
 ): number {
-  return deadlineMs - Math.min(SERIAL_LIMITS.abortMs, (deadlineMs - nowMs) / 4);
+  return deadlineMs - Math.min(keptMs, (deadlineMs - nowMs) / 4);
 }

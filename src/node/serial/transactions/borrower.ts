@@ -70,18 +70,17 @@ export class Borrower {
   }
 
   /**
-   * Ends a call at its deadline. One that waits behind the loan of younger calls goes on alone, because that
-   * loan may wait for a transaction which waits for this call's intents.
+   * Ends a call at its deadline. Until then, it gives its age to the loans that it waits behind, because those
+   * may wait for a transaction which waits for this call's intents.
    */
   #checkWait(call: Call): void {
-    const isOver = this.#parts.context.clock.monotonicMs() >= call.submission.deadlineMs;
-    if (!isOver && !this.#loansOf(call).some((one) => one.isYoungerThan(call))) {
+    if (this.#parts.context.clock.monotonicMs() < call.submission.deadlineMs) {
+      for (const one of this.#loansOf(call)) one.inheritAge(call);
       this.#setTimer(call);
       return;
     }
     this.#take(call);
-    if (isOver) call.submission.done(blockedOf('commit'));
-    else this.#decline(call);
+    call.submission.done(blockedOf('commit'));
     this.#advance();
   }
 
@@ -156,10 +155,10 @@ export class Borrower {
   #ask(name: string, calls: readonly Call[]): void {
     const one = new LoanAttempt(this.#parts, { decider: this.#address, name, calls });
     this.#loans.set(name, one);
-    void one.take().then((isHeld) => {
-      if (isHeld) this.#advance();
+    void one.take().then((error) => {
+      if (error === undefined) this.#advance();
       else {
-        for (const call of one.calls) if (this.#take(call)) this.#decline(call);
+        for (const call of one.calls) if (this.#take(call)) this.#fail(call, error);
         void this.#end(one, one.drop());
       }
     });
@@ -211,8 +210,15 @@ export class Borrower {
     return { ...submission, command: { kind: 'step', step, loans }, reroute: undefined, done };
   }
 
-  /** A loan may fail for the sake of another call. So the attempt is aborted, and the next one goes alone. */
-  #decline({ step, submission }: Call): void {
+  /**
+   * A loan may fail for the sake of another call. So the attempt is aborted, and the next one goes alone.
+   * But a line that has no time for a loan has none for its calls either.
+   */
+  #fail({ step, submission }: Call, error: KvError): void {
+    if (error.code === 'KV_CONTENDED') {
+      submission.done(error);
+      return;
+    }
     const command: Command = { kind: 'step', step: { kind: 'abort', attempt: step.attempt } };
     const done: Submission['done'] = (end) => {
       const isAborted =

@@ -20,11 +20,16 @@ export class CallCopies<T> {
    */
   async run(name: string, deadlineMs: number, work: (earlier?: T) => Promise<T>): Promise<T> {
     const before = this.#running.get(name);
-    const start = (earlier: T | KvError): Promise<T> =>
-      earlier instanceof KvError ? work() : work(earlier);
+    const start = async (earlier: T | KvError): Promise<T> => {
+      if (!(earlier instanceof KvError)) return await work(earlier);
+      // With no more time, this copy would not get the locks either, and might leave its outcome unknown.
+      const hasMoreTime = deadlineMs > (before?.deadlineMs ?? 0) + SERIAL_LIMITS.replyMs;
+      if (earlier.code === 'KV_CONTENDED' && !hasMoreTime) throw earlier;
+      return await work();
+    };
     // A copy must end by its own deadline. That of a hedge differs only by the delay of its message,
-    // and a call stops waiting `abortMs` before its deadline.
-    if (before !== undefined && before.deadlineMs > deadlineMs + SERIAL_LIMITS.abortMs)
+    // and a call stops waiting `replyMs` before its deadline.
+    if (before !== undefined && before.deadlineMs > deadlineMs + SERIAL_LIMITS.replyMs)
       return await work();
     const end = (before === undefined ? work() : before.end.then(start)).catch(expected);
     this.#running.set(name, { deadlineMs, end });

@@ -1,5 +1,6 @@
 import { expected, KvError } from '../../../core/errors.js';
 import { compareAttempts } from '../../../core/serial/lock-table.js';
+import { isAbove, isSame } from '../../../core/serial/paxos-rules.js';
 import type { PartitionId } from '../../../core/serial/state-format.js';
 import type { Part, StepOf, StepResult } from '../../../core/serial/steps.js';
 import type { TransactionWrite } from '../../../core/transaction.js';
@@ -9,7 +10,7 @@ import { byteText } from '../../../stdx/byte-text.js';
 import { sizeOf, type Submission } from '../paxos/batch.js';
 import { keysReadIn, type Loan } from '../paxos/commands.js';
 import { SERIAL_LIMITS } from '../serial-limits.js';
-import type { AttemptParts } from './attempt.js';
+import type { AttemptParts, ResultOf } from './attempt.js';
 
 /** A `decide` that borrows. */
 export interface BorrowingCall {
@@ -38,7 +39,12 @@ export class LoanAttempt<T extends BorrowingCall> {
   readonly #decider: PartitionId;
   readonly #lender: PartitionId;
   readonly #wanted: Part[] = [];
-  #attempt: Version | undefined;
+  /** The latest request for it, and the deadline of all. */
+  #asked: { readonly step: StepOf<'intend'>; readonly deadlineMs: number } | undefined;
+  #unanswered = 0;
+  readonly #granted = Promise.withResolvers<ResultOf<'held'>>();
+  /** The version of the first intent that was granted. */
+  #version: Version | undefined;
   #loan: Loan | undefined;
   #isSpent = false;
 
@@ -76,23 +82,24 @@ export class LoanAttempt<T extends BorrowingCall> {
     return this.#isSpent || this.calls.has(call);
   }
 
-  /** Whether it is on its way, and may wait for an intent that this call could abort. */
-  isYoungerThan({ step }: T): boolean {
-    const isYounger = (own: T): boolean => compareAttempts(step, own.step) < 0;
-    return this.#loan === undefined && this.calls.values().every(isYounger);
+  /** If it is on its way and younger than this call, asks again, so that it aborts what the call would abort. */
+  inheritAge({ step: { age } }: T): void {
+    const asked = this.#asked;
+    if (this.#version === undefined && !this.#isSpent && asked && isAbove(asked.step.age, age))
+      void this.#ask({ ...asked.step, age }, asked.deadlineMs);
   }
 
-  /** Locks the keys and ids of its calls. Returns false if that has failed. */
-  async take(): Promise<boolean> {
+  /** Locks the keys and ids of its calls. Returns the error if that has failed. */
+  async take(): Promise<KvError | undefined> {
     const { clock } = this.#parts.context;
     const askedMs = clock.monotonicMs();
     const loan = await this.#intend().catch(expected);
-    if (loan instanceof KvError) return false;
+    if (loan instanceof KvError) return loan;
     const nowMs = clock.monotonicMs();
     const { minMs, maxMs } = SERIAL_LIMITS.loanWaitMs;
     this.#loan = loan;
     this.dueMs = nowMs + Math.min(maxMs, Math.max(minMs, nowMs - askedMs));
-    return true;
+    return undefined;
   }
 
   spend(): Loan {
@@ -103,17 +110,8 @@ export class LoanAttempt<T extends BorrowingCall> {
 
   /** Frees a loan that no call has been run on. */
   async drop(): Promise<void> {
-    const attempt = this.#attempt;
     this.#isSpent = true;
-    if (attempt === undefined) return;
-    const step = {
-      kind: 'resolve',
-      attempt,
-      version: undefined,
-      outcome: undefined,
-      above: attempt,
-    } as const;
-    await this.#parts.step(this.#lender, step).catch(expected);
+    if (this.#asked !== undefined) await this.#free(this.#asked.step.attempt, undefined);
   }
 
   /**
@@ -138,19 +136,39 @@ export class LoanAttempt<T extends BorrowingCall> {
       resolver.inBackground(() => resolver.release(this.#decider, [], attempt));
   }
 
+  async #free(attempt: Version, version: Version | undefined): Promise<void> {
+    const step = { kind: 'resolve', attempt, version, outcome: undefined, above: attempt } as const;
+    await this.#parts.step(this.#lender, step).catch(expected);
+  }
+
+  /** The first grant counts. A later request finds the same intent, or stores another, which is freed at once. */
+  async #ask(step: StepOf<'intend'>, deadlineMs: number): Promise<void> {
+    this.#asked = { step, deadlineMs };
+    this.#unanswered += 1;
+    const result = await this.#parts.step({ deadlineMs, ...this.#lender }, step).catch(expected);
+    this.#unanswered -= 1;
+    if (result instanceof KvError) {
+      if (this.#unanswered === 0) this.#granted.reject(result);
+      return;
+    }
+    assert(result.kind === 'held', 'a loan has no id to repeat, and is never declined');
+    this.#version ??= result.version;
+    if (isSame(this.#version, result.version)) this.#granted.resolve(result);
+    else await this.#free(step.attempt, result.version);
+  }
+
   /** @throws KvError */
   async #intend(): Promise<Loan> {
-    const { context, step } = this.#parts;
+    const { context } = this.#parts;
     const calls = [...this.calls];
     const { age } = calls
       .map((call) => call.step)
       .reduce((a, b) => (compareAttempts(a, b) < 0 ? a : b));
     const deadlineMs = Math.max(...calls.map(({ submission }) => submission.deadlineMs));
     const leftMs = deadlineMs - context.clock.monotonicMs();
-    const attempt = (this.#attempt = context.hlc.issue('order'));
+    const attempt = context.hlc.issue('order');
     const part = joined(this.#wanted);
-    const result = await step(
-      { deadlineMs, ...this.#lender },
+    void this.#ask(
       {
         kind: 'intend',
         attempt,
@@ -164,9 +182,10 @@ export class LoanAttempt<T extends BorrowingCall> {
           this.#wanted.flatMap(({ call, claimedId }) => call?.id ?? claimedId ?? []),
         ),
       },
+      deadlineMs,
     );
-    assert(result.kind === 'held' && result.receipts !== undefined, 'a loan returns its receipts');
-    const { version, report, snapshot, receipts } = result;
+    const { version, report, snapshot, receipts } = await this.#granted.promise;
+    assert(receipts !== undefined, 'a loan returns its receipts');
     context.hlc.observe(version);
     const { partition } = this.#lender;
     return {

@@ -1,6 +1,5 @@
 import { KvError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
-import type { NodeId } from '../../../core/metadata/cluster-metadata.js';
 import { tokenOf } from '../../../core/ring/token.js';
 import type { Intent } from '../../../core/serial/lock-table.js';
 import type { PartitionId } from '../../../core/serial/state-format.js';
@@ -46,7 +45,7 @@ export function answeringVotersOf(
 }
 
 /**
- * Waits for a read or a step of one partition, but not for frozen voters. A large call has many seconds
+ * Waits for a read or a step of one partition, but not for frozen voters. A call may have many seconds
  * for its work, and would otherwise spend them here.
  * @throws KvError
  */
@@ -71,25 +70,6 @@ export function unlessFrozen<T>(
     }
   };
   return watch();
-}
-
-/** Sends a node a cheap read, unless it owes a reply already. Only an open request shows that a node is silent. */
-export function probe(
-  { router, metadata, hlc }: OperationContext,
-  nodeId: NodeId,
-  { namespace, partition: key }: PartitionId,
-): void {
-  if (nodeId === router.ownId || router.monitor.pendingReads(nodeId) > 0) return;
-  const epoch = metadata.current()?.metadata.epoch ?? 0;
-  const request = {
-    kind: 'read',
-    epoch,
-    namespace,
-    key,
-    mode: 'digest',
-    stamp: hlc.read(),
-  } as const;
-  router.send(nodeId, { request, remainingMs: LIMITS.requestMs }, () => undefined);
 }
 
 /** Returns the error for the waiters of an intent whose decider has no quorum. @throws KvError */

@@ -17,7 +17,7 @@ import { assert } from '../../../stdx/assert.js';
 import { eachAtOnce } from '../../../stdx/at-once.js';
 import { equalBytes } from '../../../stdx/bytes.js';
 import type { TraceRecorder } from '../../routing/trace-recorder.js';
-import { lostDeciderOf, probe } from './quorum-checks.js';
+import { lostDeciderOf } from './quorum-checks.js';
 import type { ProposerParts } from '../paxos/round.js';
 import { SERIAL_LIMITS } from '../serial-limits.js';
 
@@ -28,6 +28,8 @@ export interface StepTask extends PartitionId {
   readonly isForwarded?: boolean | undefined;
   /** Called before the step is proposed or passed on. A step that fails before that has no effect. */
   readonly onSent?: (() => void) | undefined;
+  /** Once this is true, the step is neither proposed nor passed on. */
+  readonly isGivenUp?: (() => boolean) | undefined;
   /** The decision that the step should try to amend. Only an attempt's coordinator may, and only once. */
   readonly amends?: Version | undefined;
 }
@@ -79,7 +81,10 @@ export class Resolver {
       const waiting = waiters();
       if (waiting === 'none' || stopping.aborted) return false;
       if (delayMs === maxMs && intent.decider !== undefined)
-        probe(context, intent.coordinator, place);
+        context.router.probe(intent.coordinator, {
+          namespace: place.namespace,
+          key: place.partition,
+        });
       const aborts = waiting === 'older' || this.#isOverdue(intent, startMs);
       const isGone = await this.#end(place, intent, aborts).catch(expected);
       if (isGone === true) return true;

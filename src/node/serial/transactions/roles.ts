@@ -19,6 +19,7 @@ export interface Roles {
 interface Call {
   readonly namespace: number;
   readonly participants: readonly Participant[];
+  readonly turn?: Write['turn'];
   readonly write?: Pick<Write, 'isOptimistic'> | undefined;
 }
 
@@ -86,13 +87,22 @@ export class RoleChooser {
     const isWide = call.write?.isOptimistic === true && busy.size > SERIAL_LIMITS.optimisticBusy;
     if (!mayBorrow || writers.length === 0 || isWide)
       return { decider, borrowed: [], quiet: NOBODY };
-    const quiet = new Set(participants.filter((one) => !busy.has(one)));
+    // A turn has reserved the keys that its call tests, and only the call's own step ends a reservation.
+    const mayLend = (one: Participant): boolean =>
+      call.turn === undefined || one.conditions.length === 0;
+    const quiet = new Set(participants.filter((one) => !busy.has(one) && mayLend(one)));
     const borrowed: Participant[] = [];
     let { keys, bytes }: Record<'keys' | 'bytes', number> = SERIAL_LIMITS.borrowed;
     for (const one of busy.has(decider) ? busy.keys() : []) {
       const ownKeys = Math.max(1, one.ranks.length);
       const ownBytes = transactionBytes(one);
-      if (one === decider || ownKeys > keys || ownBytes > bytes || rangesIn(one).length > 0)
+      if (
+        one === decider ||
+        !mayLend(one) ||
+        ownKeys > keys ||
+        ownBytes > bytes ||
+        rangesIn(one).length > 0
+      )
         continue;
       borrowed.push(one);
       keys -= ownKeys;

@@ -15,7 +15,7 @@ import { votersOf } from '../paxos/voters.js';
 type Done = (result: StepResult | KvError) => void;
 type Submit = (address: PartitionAddress, submission: Submission) => void;
 
-interface RoutedStep extends Pick<StepTask, 'trace' | 'isForwarded' | 'onSent' | 'amends'> {
+interface RoutedStep extends Omit<StepTask, 'namespace' | 'partition'> {
   readonly address: PartitionAddress;
   readonly step: Step;
   readonly deadlineMs: number;
@@ -37,11 +37,11 @@ export class StepRouter {
   /** @throws KvError */
   run(task: StepTask, step: Step): Promise<StepResult> {
     const { clock, buggify } = this.#parts.context;
-    const { namespace, partition, trace, isForwarded, onSent, amends } = task;
+    const { namespace, partition, trace, isForwarded, onSent, isGivenUp, amends } = task;
     const deadlineMs = task.deadlineMs ?? clock.monotonicMs() + LIMITS.requestMs;
     const address = { namespace, token: tokenOf(partition), partition };
     return new Promise((resolve, reject) => {
-      const routed = { address, step, deadlineMs, trace, isForwarded, onSent, amends };
+      const routed = { address, step, deadlineMs, trace, isForwarded, onSent, isGivenUp, amends };
       const done: Done = (result) => (result instanceof KvError ? reject(result) : resolve(result));
       if (buggify('transaction.repeated-step'))
         this.#routeLate({ ...routed, trace: undefined }, () => undefined);
@@ -94,7 +94,7 @@ export class StepRouter {
     const parts = this.#parts;
     const { address, step, deadlineMs } = routed;
     const owner = this.#ownerOf(routed);
-    if (owner === undefined) return false;
+    if (owner === undefined || routed.isGivenUp?.() === true) return false;
     const { nodeId } = owner;
     routed.onSent?.();
     const again = (end: Done): void => this.#runHere(routed, end);
@@ -135,13 +135,14 @@ export class StepRouter {
   }
 
   #runHere(routed: RoutedStep, done: Done, reroute?: () => boolean): void {
-    const { address, step, deadlineMs, trace, onSent } = routed;
+    const { address, step, deadlineMs, trace, onSent, isGivenUp } = routed;
     this.#submit(address, {
       command: { kind: 'step', step },
       deadlineMs,
       trace,
       reroute,
       onSent,
+      isGivenUp,
       done: (completed) => done(completed instanceof KvError ? completed : resultOf(completed)),
     });
   }

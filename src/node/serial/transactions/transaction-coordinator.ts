@@ -100,10 +100,10 @@ export class TransactionCoordinator {
   async run(call: CrossCall): Promise<LastAttempt> {
     const { context } = this.#parts;
     const { clock, hlc, expiry } = context;
-    const { namespace, participants, write, turn, deadlineMs } = call;
+    const { namespace, participants, write } = call;
+    const deadlineMs = stepDeadlineMs(call, clock.monotonicMs(), SERIAL_LIMITS.abortMs);
     this.roles.count(call);
-    // A call with a turn is the only one on its keys, so it would be alone in its batch.
-    let mayBorrow = turn === undefined && hasFeature(context, 'sharedLocks');
+    let mayBorrow = hasFeature(context, 'sharedLocks');
     let passedMs = 0;
     // A client's retry or hedge must not start again with a `holdMs` that has proved too short.
     let wantedMs = Math.max(
@@ -113,10 +113,11 @@ export class TransactionCoordinator {
     for (;;) {
       const roles = this.roles.rolesOf(call, mayBorrow);
       await this.checkQuorums(call, participants, roles.decider);
-      const leftMs = deadlineMs - clock.monotonicMs();
+      const leftMs = call.deadlineMs - clock.monotonicMs();
       const holdMs = Math.max(0, Math.floor(Math.min(wantedMs, leftMs / 2)));
       const fromMs = expiry.isUnconfirmed() ? undefined : expiry.latestMs();
-      const plan = { anchor: this.anchorOf(call, roles.decider), holdMs, fromMs, passedMs, roles };
+      const anchor = this.anchorOf(call, roles.decider);
+      const plan = { anchor, deadlineMs, holdMs, fromMs, passedMs, roles };
       const attempt = new TransactionAttempt(this.#parts, call, plan);
       const end = await attempt.run().catch(this.#noteFailure);
       if (end.kind === 'ended' || end.kind === 'repeated') return { end, fromMs };
@@ -130,7 +131,7 @@ export class TransactionCoordinator {
         passedMs = Math.max(passedMs, end.passedMs);
         wantedMs *= 2;
       }
-      if (deadlineMs - clock.monotonicMs() <= SERIAL_LIMITS.abortMs) throw contended();
+      if (clock.monotonicMs() >= deadlineMs) throw contended();
     }
   }
 

@@ -192,6 +192,14 @@ describe('a call that is the surplus of a line', () => {
     expect(failing({}, 1_000, TRANSACT)(surplus).kind).toBe('give-up');
   });
 
+  it('fails if its attempt had all its time, and has timed out without effect', () => {
+    const across = { ...TRANSACT, anchorKey: Uint8Array.of(0) };
+    const late = new KvError('KV_WRITE_TIMEOUT', 'late', { outcome: 'not_applied' });
+    expect(failing({}, 5_000, across)(late).kind).toBe('give-up');
+    expect(failing({}, 5_000, across)(SILENCE).kind).toBe('retry');
+    expect(failing({}, 9_000, across)(late).kind).toBe('retry');
+  });
+
   it('keeps trying while an earlier attempt may have applied', () => {
     const fail = failing({}, 5_000, TRANSACT);
     fail(SILENCE);
