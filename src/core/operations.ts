@@ -284,6 +284,14 @@ export function attemptMsOf(request: ClientRequest): number {
   return (isAcross ? LIMITS.clientTotalMs : LIMITS.requestMs) + transactionMs(request);
 }
 
+/**
+ * Whether a request waits for a turn, or ends one. No limit on concurrent calls may count it: it waits
+ * without loading the nodes, and a commit must not queue behind the calls that wait for it.
+ */
+export function hasTurn(request: ClientRequest): boolean {
+  return (request.kind === 'snapshot' || request.kind === 'transact') && request.turn !== undefined;
+}
+
 /** Whether a server shows its client that it is busy while it runs this request. */
 export function mayWaitForLocks({ kind }: ClientRequest): boolean {
   return kind === 'transact' || kind === 'snapshot';

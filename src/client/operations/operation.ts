@@ -3,6 +3,7 @@ import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import {
   attemptMsOf,
+  hasTurn,
   isWrite,
   payloadBytes,
   resultValueBytes,
@@ -115,11 +116,7 @@ class Operation implements Sendable, AttemptOwner, DirectOwner {
       this.#stopListening = onAbort(signal, () => {
         this.#cancel(signal);
       });
-    // A turn waits without loading the nodes, and its commit must not queue behind those that wait for it.
-    const { request } = this.#call;
-    const hasTurn =
-      (request.kind === 'snapshot' || request.kind === 'transact') && request.turn !== undefined;
-    if (hasTurn && this.#context.patience !== 'relay') this.begin();
+    if (hasTurn(this.#call.request) && this.#context.patience !== 'relay') this.begin();
     else this.#context.window.enter(this.#place);
   }
 

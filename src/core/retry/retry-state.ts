@@ -202,7 +202,7 @@ export class RetryState {
     if (newer === undefined) {
       const step = error.code === 'KV_CONTENDED' ? this.#afterLine(error, moment.nowMs) : undefined;
       if (step !== undefined) return step;
-      if (this.#hasHadItsTime(error)) return { kind: 'give-up', error };
+      if (this.#hasHadItsTime(error, moment.nowMs)) return { kind: 'give-up', error };
       const delay = this.#schedule?.delayAfter(error, moment.nowMs, moment.spacingMs);
       return delay ?? { kind: 'give-up', error };
     }
@@ -252,9 +252,10 @@ export class RetryState {
   }
 
   /** What a node has kept for an abort is too little for an attempt, whose outcome would stay unknown. */
-  #hasHadItsTime({ code }: KvError): boolean {
+  #hasHadItsTime({ code }: KvError, nowMs: number): boolean {
     const request = this.#request;
     if (request.kind !== 'transact' || this.timeoutMs > attemptMsOf(request)) return false;
+    if (this.deadlineMs - nowMs > this.timeoutMs / 4) return false;
     return this.isAnswered && (code === 'KV_CONTENDED' || code === 'KV_WRITE_TIMEOUT');
   }
 

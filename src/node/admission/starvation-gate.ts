@@ -1,5 +1,5 @@
 import { KvError } from '../../core/errors.js';
-import type { ClientRequest, ClientResult } from '../../core/operations.js';
+import { hasTurn, type ClientRequest, type ClientResult } from '../../core/operations.js';
 import type { Clock, Timer } from '../../env/clock.js';
 import type { LatencyMeter } from '../../measures/latency-meter.js';
 import { assert } from '../../stdx/assert.js';
@@ -66,6 +66,10 @@ export class StarvationGate {
 
   /** Calls `done` exactly once. */
   execute(request: ClientRequest, remainingMs: number, done: Done): void {
+    if (hasTurn(request)) {
+      this.#parts.execute(request, remainingMs, done);
+      return;
+    }
     const arrivedMs = this.#parts.clock.monotonicMs();
     if (this.#parts.isStarved()) {
       if (arrivedMs >= this.#untilMs) [this.#limit, this.#tookMs] = [RUNNING.first, 0];

@@ -122,13 +122,15 @@ export function hedgeForward<T>(
   }: {
     readonly nodeId: NodeId;
     readonly address: PartitionAddress;
-    readonly first: (done: Done<T>) => void;
+    /** Once it is hedged, it must not run a further copy after a failure. */
+    readonly first: (done: Done<T>, isHedged: () => boolean) => void;
     readonly again: (done: Done<T>) => void;
   },
   done: Done<T>,
 ): void {
   const { router, timers, clock, hedging } = context;
   let pending = 1;
+  let isHedged = false;
   let failure: KvError | undefined;
   const end: Done<T> = (result) => {
     if (pending === 0) return;
@@ -153,6 +155,7 @@ export function hedgeForward<T>(
       if (router.silentAtMs(nodeId) > clock.monotonicMs()) ask();
       else if (hedging.take()) {
         pending += 1;
+        isHedged = true;
         again((result) => {
           if (pending === 2 && !isFailure(result)) hedging.countWin();
           end(result);
@@ -160,7 +163,7 @@ export function hedgeForward<T>(
       }
     },
   });
-  first(end);
+  first(end, () => isHedged);
   watch();
 }
 

@@ -125,8 +125,8 @@ export class SerialCoordinator {
       return;
     }
     const repeatable = { ...operation, request: route.request };
-    const first = (end: Done): void => {
-      this.#forward({ namespace, address, ...route }, repeatable, end);
+    const first = (end: Done, isHedged?: () => boolean): void => {
+      this.#forward({ namespace, address, isHedged, ...route }, repeatable, end);
     };
     // A second copy finds a new route, which avoids the owner that has fallen silent.
     const again = (end: Done): void => {
@@ -180,7 +180,11 @@ export class SerialCoordinator {
   }
 
   #forward(
-    route: ForwardRoute & { readonly namespace: Namespace; readonly address: PartitionAddress },
+    route: ForwardRoute & {
+      readonly namespace: Namespace;
+      readonly address: PartitionAddress;
+      readonly isHedged: (() => boolean) | undefined;
+    },
     operation: SerialOperation,
     done: Done,
   ): void {
@@ -198,6 +202,10 @@ export class SerialCoordinator {
         const isOwnFault = this.#parts.failedOwners.note(nodeId, result, { sentMs, deadlineMs });
         if (!isOwnFault || deadlineMs - clock.monotonicMs() < LAST_ATTEMPT_MS) done(result);
         else this.execute(namespace, operation, afterAttempt(result.outcome === 'unknown', done));
+        return;
+      }
+      if (route.isHedged?.() === true) {
+        done(result);
         return;
       }
       // This node may succeed where that owner failed, for example because of its clock.

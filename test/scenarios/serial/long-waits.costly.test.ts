@@ -5,14 +5,29 @@ import { isSame } from '../../../src/core/serial/paxos-rules.js';
 import type { StepOf } from '../../../src/core/serial/steps.js';
 import { ReplicaRouter } from '../../../src/node/routing/replica-router.js';
 import { SERIAL_LIMITS } from '../../../src/node/serial/serial-limits.js';
+import type { NodeRun } from '../../../src/sim/node-run.js';
+import type { SimCluster } from '../../../src/sim/sim-cluster.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { LOG_LIMITS } from '../../../src/store/log/log-limits.js';
 import { withLittleUpkeep } from '../../support/cluster/booted-cluster.js';
-import { marketplace, plus, WHERE } from '../../support/serial/busy-keys.js';
-import { add, transact, transactionCluster } from '../../support/serial/transaction-cluster.js';
+import { marketplace, move, plus, WHERE } from '../../support/serial/busy-keys.js';
+import {
+  add,
+  snapshot,
+  transact,
+  transactionCluster,
+} from '../../support/serial/transaction-cluster.js';
 
 const TRANSFER = { writes: [plus('a', -5), plus('b', 5)] };
+
+/** The simulator's small log holds each write for 50 ms once it has 32 KiB of garbage. */
+function withUsualLog(cluster: SimCluster): void {
+  withLittleUpkeep(cluster);
+  cluster.logLimits = LOG_LIMITS;
+}
+
+const waitsOn = ({ metrics }: NodeRun): number => metrics.value('kv_serial_blocked_total');
 
 /** Reads one of eight payers, and adds to the merchant and the fees without reading those. */
 function charge(kv: KvClient, nth: number): Promise<void> {
@@ -26,10 +41,7 @@ function charge(kv: KvClient, nth: number): Promise<void> {
 }
 
 it('if one sync in five is slow, 40 functions commit more than one, and their surplus is refused', async () => {
-  const { cluster, rush, numberOf } = await marketplace((one) => {
-    withLittleUpkeep(one);
-    one.logLimits = LOG_LIMITS;
-  });
+  const { cluster, rush, numberOf } = await marketplace(withUsualLog);
   cluster.diskDelayMs = (_, step) =>
     step === 'sync' && cluster.random.nextFloat() < 0.2 ? 100 : 0;
   const alone = await cluster.run(rush(1, 20, charge));
@@ -38,6 +50,42 @@ it('if one sync in five is slow, 40 functions commit more than one, and their su
   const kinds = many.errors.map(({ code, outcome }) => `${code} ${outcome}`);
   expect.soft(kinds.filter((kind) => kind !== 'KV_CONTENDED not_applied')).toEqual([]);
   expect(await numberOf('fees')).toBe(20 + many.results.length);
+});
+
+it.each([600, 1_500])(
+  'no function fails if the node that keeps its line pauses for %i ms',
+  async (ms) => {
+    const { cluster, rush } = await marketplace(withUsualLog);
+    cluster.diskDelayMs = (_, step) => (step === 'sync' ? 8 : 0);
+    const moving = rush(30, 150, (kv) => move(kv));
+    await cluster.scheduler.advance(500);
+    const { process } = cluster.running().reduce((a, b) => (waitsOn(a) > waitsOn(b) ? a : b));
+    process.pause();
+    await cluster.scheduler.advance(ms);
+    process.resume();
+    expect((await cluster.run(moving)).errors).toEqual([]);
+  },
+);
+
+it('payments that wait for a turn keep their loans, and commit when it ends', async () => {
+  const { cluster, hooks, send, call, wait, warmUp } = await marketplace();
+  await warmUp();
+  const age = { ms: 1, logical: 0, writerHi: 1, writerLo: 1 };
+  await call(snapshot(['fees'], { turn: { age, holdMs: 100 } }));
+  let loans = 0;
+  hooks.intercept = (step) => void (loans += Number(step.kind === 'intend'));
+  const paid = send(transact([add('fees', 1), add('merchant', 1)]));
+  await wait(50);
+  expect([await cluster.run(paid), loans]).toMatchObject([{ sums: [1n, 1n] }, 1]);
+});
+
+it('a long call outlasts the loss of the messages of a ballot', async () => {
+  const { cluster, send, wait } = await transactionCluster();
+  for (const peer of ['n2', 'n3']) cluster.network.cut('n1', peer);
+  const adding = send(transact([add('a', 1)]), 'n1', LIMITS.clientTotalMs);
+  await wait(100);
+  cluster.network.healAll();
+  expect(await cluster.run(adding)).toMatchObject({ sums: [1n] });
 });
 
 it('a function with a turn borrows the busy keys that it has not read', async () => {

@@ -47,6 +47,8 @@ export interface Submission {
 export interface QueuedCommand {
   readonly submission: Submission;
   readonly sinceMs: number;
+  /** The earliest time at which its request may have reached this node's socket. */
+  readonly readMs: number;
   readonly timer: OperationTimer;
   /** A proposal with this write has left, and may be decided whatever happens to its ballot. */
   mayApply: boolean;

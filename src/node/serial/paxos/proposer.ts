@@ -99,6 +99,7 @@ export class Proposer {
     const waiting: QueuedCommand = {
       submission,
       sinceMs: clock.monotonicMs(),
+      readMs: this.#parts.sampler.pauses.readMs,
       timer: new OperationTimer({ onTimer }),
       mayApply: false,
       proposed: NO_VERSIONS,
@@ -202,19 +203,21 @@ export class Proposer {
     // The first write opens the cluster. After that, a joining node must receive data first.
     if (ids.length > 0 && metadata.current()?.metadata.opened !== true)
       await metadata.open(deadlineMs - clock.monotonicMs());
+    const startMs = clock.monotonicMs();
+    // A lost message must not cost all the time of a long call. Later ballots get longer, in case the disks are slow.
+    const maxMs = Math.max(LIMITS.requestMs, startMs - batch[0]!.sinceMs);
     const round = new Round(this.#parts, {
       address: this.#address,
       operation: operationOf(batch[0]!),
       fallback: fallbackOf(batch[0]!),
       use: hasSteps ? useOfBatch(batch) : undefined,
       ranges: rangesReadBy(batch, this.#address),
-      deadlineMs,
+      deadlineMs: Math.min(deadlineMs, startMs + maxMs),
       traces,
     });
     const isRead = batch.every(
       (one) => one.watches > 0 || (operationOf(one) === 'read' && one.inspections < INSPECTIONS),
     );
-    const startMs = clock.monotonicMs();
     // Since its arrival, the batch has waited for earlier ballots, or has lost its own.
     const waited = {
       kind: 'contention',
@@ -441,6 +444,7 @@ export class Proposer {
     this.#line ??= new Line(
       {
         context: this.#parts.context,
+        pauses: this.#parts.sampler.pauses,
         resolver: this.#resolver,
         wake: () => this.#wake?.(),
         end: (ended, result) => {

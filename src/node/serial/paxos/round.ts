@@ -58,7 +58,8 @@ import type { SerialMetrics } from '../serial-metrics.js';
 import { surviving, unanimous, votersOf, type Voters } from './voters.js';
 
 /** The dependencies shared by all proposers of a node. */
-export interface ProposerParts extends ContextParts<'random' | 'meter' | 'peers'>, CommitParts {
+export interface ProposerParts
+  extends ContextParts<'random' | 'meter' | 'peers' | 'sampler'>, CommitParts {
   readonly hlc: Pick<DurableHlc, 'issueMany' | 'isCeilingLate'>;
   readonly counters: SerialMetrics;
   readonly contended: ContendedPartitions;

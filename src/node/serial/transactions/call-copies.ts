@@ -22,6 +22,8 @@ export class CallCopies<T> {
     const before = this.#running.get(name);
     const start = async (earlier: T | KvError): Promise<T> => {
       if (!(earlier instanceof KvError)) return await work(earlier);
+      // What has kept this node from serving one copy also concerns those that have waited behind it.
+      if (earlier.code === 'KV_NOT_READY' && earlier.outcome === 'not_applied') throw earlier;
       // With no more time, this copy would not get the locks either, and might leave its outcome unknown.
       const hasMoreTime = deadlineMs > (before?.deadlineMs ?? 0) + SERIAL_LIMITS.replyMs;
       if (earlier.code === 'KV_CONTENDED' && !hasMoreTime) throw earlier;

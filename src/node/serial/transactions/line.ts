@@ -10,6 +10,7 @@ import { isSame } from '../../../core/serial/paxos-rules.js';
 import type { PartitionId } from '../../../core/serial/state-format.js';
 import type { StepOf, StepResult } from '../../../core/serial/steps.js';
 import { compareVersions, type Version } from '../../../core/version/version.js';
+import type { PauseWatch } from '../../../measures/pause-watch.js';
 import { formatDuration } from '../../../stdx/duration.js';
 import { medianOf } from '../../../stdx/median.js';
 import { RingBuffer } from '../../../stdx/ring-buffer.js';
@@ -22,6 +23,7 @@ import type { Resolver } from './resolver.js';
 
 interface LineParts {
   readonly context: Pick<OperationContext, 'clock' | 'hlc'>;
+  readonly pauses: Pick<PauseWatch, 'longestSince'>;
   readonly resolver: Resolver;
   /** Called when a command may be able to run. */
   readonly wake: () => void;
@@ -151,6 +153,7 @@ export class Line {
     if (this.#places.size > 0)
       for (const waiting of queue) if (intendOf(waiting) !== undefined) this.#placeOf(waiting);
     if (!this.#isStale) return;
+    this.#dropOldTurns();
     this.#isStale = false;
     this.#order = this.#order
       .filter(({ waiting }) => this.#places.has(waiting))
@@ -196,6 +199,17 @@ export class Line {
     place.isAsleep =
       place.blocker !== undefined || (before !== undefined && intend?.part.isOptimistic !== true);
     place.hasSlept ||= place.isAsleep && intend?.part.isOptimistic !== true;
+  }
+
+  /** While this node was paused, a turn may have been served elsewhere. It would now reserve its keys for nobody. */
+  #dropOldTurns(): void {
+    const { pauses, end } = this.#parts;
+    for (const { waiting, intend } of this.#places.values())
+      if (intend && intend.decider === undefined && pauses.longestSince(waiting.readMs) > 0)
+        end(
+          waiting,
+          new KvError('KV_NOT_READY', 'the node was paused while the call waited; retry'),
+        );
   }
 
   readonly #isStuck = (one: Intent): boolean => this.#parts.resolver.isStuck(this.#partition, one);

@@ -98,10 +98,10 @@ export class StepRouter {
     const { nodeId } = owner;
     routed.onSent?.();
     const again = (end: Done): void => this.#runHere(routed, end);
-    const first = (end: Done): void =>
+    const first = (end: Done, isHedged?: () => boolean): void =>
       forwardStep(parts, { nodeId, address, step, deadlineMs }, (result) => {
         const hasFailed = result instanceof KvError && result.code !== 'KV_CONTENDED';
-        if (hasFailed && parts.context.clock.monotonicMs() < deadlineMs) {
+        if (hasFailed && isHedged?.() !== true && parts.context.clock.monotonicMs() < deadlineMs) {
           parts.contended.delete(address);
           again(end);
         } else end(result);

@@ -161,7 +161,8 @@ export class TransactionCoordinator {
       return answering !== 'all' || context.clock.monotonicMs() < this.#doubtsUntilMs;
     });
     if (doubtful.length === 0) return;
-    const deadlineMs = stepDeadlineMs(task, context.clock.monotonicMs());
+    const nowMs = context.clock.monotonicMs();
+    const deadlineMs = Math.min(stepDeadlineMs(task, nowMs), nowMs + LIMITS.requestMs);
     await eachPartition(doubtful, async ({ partition }) => {
       await resolver.lockTableOf({ namespace, partition, deadlineMs, trace }).catch(failAsWrite);
     }).catch(this.#noteFailure);

@@ -38,7 +38,8 @@ function failing(
   );
   state.deadlineMs = timeoutMs;
   let nowMs = 0;
-  return (error: KvError, tookMs = 0) => {
+  return (error: KvError, tookMs = 0, atMs = nowMs) => {
+    nowMs = atMs;
     state.record(error);
     const step = state.next(error, { nowMs, wallMs: NEWER.ms, tookMs });
     if ('delayMs' in step) nowMs += step.delayMs;
@@ -195,9 +196,10 @@ describe('a call that is the surplus of a line', () => {
   it('fails if its attempt had all its time, and has timed out without effect', () => {
     const across = { ...TRANSACT, anchorKey: Uint8Array.of(0) };
     const late = new KvError('KV_WRITE_TIMEOUT', 'late', { outcome: 'not_applied' });
-    expect(failing({}, 5_000, across)(late).kind).toBe('give-up');
-    expect(failing({}, 5_000, across)(SILENCE).kind).toBe('retry');
-    expect(failing({}, 9_000, across)(late).kind).toBe('retry');
+    expect(failing({}, 5_000, across)(late, 0, 4_500).kind).toBe('give-up');
+    expect(failing({}, 5_000, across)(late, 0, 2_000).kind).toBe('retry');
+    expect(failing({}, 5_000, across)(SILENCE, 0, 4_500).kind).toBe('retry');
+    expect(failing({}, 9_000, across)(late, 0, 7_000).kind).toBe('retry');
   });
 
   it('keeps trying while an earlier attempt may have applied', () => {
