@@ -144,7 +144,7 @@ export class AvailabilityWatch {
     // If no side of a partition has all ranges, the snapshot loses those of the other side.
     const isSplit = (sample: Sample): boolean =>
       sample.faults.some(cutsLinks) &&
-      states.isOutOfReach({ ...operation, needs: EVERYWHERE }, sample);
+      states.isOutOfReach({ ...operation, needs: EVERYWHERE }, sample, true);
     const opening = states.between(sinceMs, openedMs + SAMPLE_MS);
     if (code === 'KV_UNAVAILABLE' && opening.some(isSplit)) return true;
     const isCalm = ({ faults, view, working }: Sample): boolean =>

@@ -122,10 +122,19 @@ export class MachineStates {
     return this.isReachable(operation, { ...first, working, faults });
   }
 
-  /** Whether no node can have reached all quorums of the operation, even through other nodes. */
-  isOutOfReach(operation: EndedOperation, { view, alive, faults }: Sample): boolean {
+  /**
+   * Whether no node can have reached all quorums of the operation, even through other nodes.
+   * @param needsReplies whether a cut in one direction separates nodes too
+   */
+  isOutOfReach(
+    operation: EndedOperation,
+    { view, alive, faults }: Sample,
+    needsReplies = false,
+  ): boolean {
     const groups = this.#groupsOf(operation, view);
-    const cuts = faults.filter((one) => one.kind === 'partition' && one.direction === 'both');
+    const cuts = faults.filter(
+      (one) => one.kind === 'partition' && (needsReplies || one.direction === 'both'),
+    );
     return !alive.some((first) => {
       const connected = new Set([first]);
       for (const one of connected)

@@ -197,6 +197,7 @@ it('excuses the ranges that a snapshot lacks only if the cluster was split while
   const calls = [{ second: 20, sinceSecond: 5, reads: [key], result }];
   const rows = [
     [{ lines: 'at 6s partition n1,n2 | n3,n4,n5 for 4s', calls }, 'lost-snapshot'],
+    [{ lines: 'at 6s partition n1,n2 | n3,n4,n5 for 4s one-way', calls }, 'lost-snapshot'],
     [{ lines: 'at 8s partition n1,n2 | n3,n4,n5 for 4s', calls }, 'violation'],
     [{ lines: 'at 6s partition n5 | n1,n2,n3,n4 for 4s', calls }, 'violation'],
   ] as const;
