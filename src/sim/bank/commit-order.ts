@@ -114,13 +114,18 @@ export class CommitOrder {
     const needs = after && earlierMs < transfer.lowestWallMs + FOLLOWED_MS ? [after] : [];
     if (needs.some((one) => !this.#needs.has(one)))
       yield `has a lower version than ${after?.marker}, which its client had finished before`;
+    // A transfer that was never acknowledged may have applied long after its call has ended.
+    const wallMs = Math.max(
+      transfer.highestWallMs ?? 0,
+      transfer.outcome === 'unknown' ? version.ms : 0,
+    );
     for (const test of tests) {
       const keys = isRange(test) ? [...this.#stored.keys()] : [test.key];
       const found = new Map<string, string>();
       for (const key of keys.filter((one) => dependsOn(test, one)).sort()) {
         const { by, entry, expiresFromMs = 0 } = this.#stored.get(key)?.at(-1) ?? {};
         if (by !== undefined) needs.push(by);
-        if (entry && expiresFromMs > (transfer.highestWallMs ?? 0)) found.set(key, entry.value);
+        if (entry && expiresFromMs > wallMs) found.set(key, entry.value);
       }
       if (!passes(test, found))
         yield `has applied, but ${JSON.stringify(test)} fails on ${JSON.stringify([...found])}`;

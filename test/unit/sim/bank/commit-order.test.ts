@@ -39,6 +39,7 @@ function isMoment(commits: readonly Commit[], state: State, highestWallMs = 0): 
 
 describe('the replay', () => {
   const expiring = { writes: [{ kind: 'put', key: 'h:1', value: 'held', ttlMs: 50 }] } as const;
+  const brief = { writes: [{ ...expiring.writes[0], ttlMs: 2 }] };
   const second = { tests: [{ kind: 'fewer', key: 'h:', than: 1 }], writes: [put('h:2')] } as const;
   const append = { writes: [{ kind: 'append', key: 'o:', value: '' }] } as const;
 
@@ -48,6 +49,7 @@ describe('the replay', () => {
       [{ writes: [add('a', 2)] }, { writes: [add('a', 3)], results: new Map([['a', '5']]) }],
     ],
     ['a hold after another has expired', [expiring, { ...second, highestWallMs: 50 }]],
+    ['a hold that applied after its call had ended', [brief, { ...second, outcome: 'unknown' }]],
   ])('accepts %s', (_, commits, final) => {
     expect(orderOf(commits, final).problems).toEqual([]);
   });
@@ -66,6 +68,13 @@ describe('the replay', () => {
       'fails on',
     ],
     ['a phantom', [expiring, { ...second, highestWallMs: 49 }], {}, 'fails on'],
+    [
+      'a phantom with an unknown outcome',
+      [expiring, { ...second, outcome: 'unknown' }],
+      {},
+      'fails on',
+    ],
+    ['a phantom in an acknowledged call', [brief, second], {}, 'fails on'],
     [
       'versions against real time',
       [
