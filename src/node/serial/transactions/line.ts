@@ -285,6 +285,9 @@ export function inLineOrder(batch: readonly QueuedCommand[]): readonly QueuedCom
 function wounds({ submission: { command } }: QueuedCommand, intent: Intent): boolean {
   if (command.kind === 'snapshot') return command.turn !== undefined;
   const step = stepOf(command);
+  // A loan may have the age of a call that it does not cover, and must not hold up the next loan of that call.
+  if (step?.kind === 'intend' && step.loanIds && intent.loanIds && isSame(step.age, intent.age))
+    return compareVersions(step.attempt, intent.attempt) > 0;
   const mayWound = step?.kind === 'decide' || (step?.kind === 'intend' && step.mayWound);
   return mayWound && compareAttempts(step, intent) < 0;
 }
