@@ -111,7 +111,7 @@ export class RoleChooser {
     return { decider, borrowed, quiet };
   }
 
-  /** Returns the uses of the busy participants. */
+  /** Returns a weight for each busy participant, which is usually its uses. */
   #busyOf({ namespace, participants }: Call): ReadonlyMap<Participant, number> {
     const [recent, earlier] = this.#uses;
     const busy = new Map<Participant, number>();
@@ -120,6 +120,10 @@ export class RoleChooser {
       const uses = (recent.get(name) ?? 0) + (earlier.get(name) ?? 0);
       if (uses >= SERIAL_LIMITS.uses.busy) busy.set(participant, uses);
     }
+    // A node coordinates all calls whose first key it owns, but few others. So any key with more uses is far busier.
+    const first = participants[0]!;
+    const firstUses = busy.get(first) ?? Infinity;
+    if (busy.values().some((uses) => uses > firstUses)) busy.set(first, 0);
     return busy;
   }
 }
