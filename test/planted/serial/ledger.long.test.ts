@@ -1,8 +1,11 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { KvError } from '../../../src/core/errors.js';
 import { Draft } from '../../../src/node/serial/paxos/draft.js';
 import { LockSet, type Lock } from '../../../src/node/serial/transactions/locks.js';
 import { RoleChooser } from '../../../src/node/serial/transactions/roles.js';
+import { StepRouter } from '../../../src/node/serial/transactions/step-router.js';
 import type { Shape } from '../../../src/sim/bank/payers.js';
+import { utf8Decode } from '../../../src/stdx/bytes.js';
 import { caughtInBank } from '../../support/sim/bank-hunt.js';
 import { both, inMethod, type Hunt } from '../../support/sim/find-violation.js';
 
@@ -30,6 +33,17 @@ const withoutLoans = inMethod(
       return rolesOf.call(this, call, false);
     },
 );
+
+/** Every third `resolve` of the outbox fails, so that later appends overtake it. */
+const lostResolves = inMethod(StepRouter.prototype, 'run', (run) => {
+  let resolves = 0;
+  return function (this: StepRouter, task, step) {
+    const isOfOutbox = step.kind === 'resolve' && utf8Decode(task.partition) === 'outbox';
+    return isOfOutbox && task.isForwarded !== true && resolves++ % 3 === 0
+      ? Promise.reject(new KvError('KV_UNAVAILABLE', 'planted'))
+      : run.call(this, task, step);
+  };
+});
 
 const loansLoseReceipts = inMethod(
   Draft.prototype,
@@ -65,16 +79,13 @@ describe('the bank catches it when', () => {
       withoutLocks(({ mode, to }) => mode === 'read' && to !== undefined),
       /"fewer".* fails on/,
     ],
-    [
-      'a scan does not wait for appends',
-      'order',
-      both(
-        withoutLocks(({ mode }) => mode === 'append'),
-        withoutLoans,
-      ),
-      /consumer has missed/,
-    ],
   ])('%s', async (_, ...[shape, plant, message]) => {
     expect(await caughtInBank(shape, { plant })).toMatch(message);
+  });
+
+  it('a scan does not wait for appends', async () => {
+    onTestFinished(both(withoutLoans, lostResolves)());
+    const plant = withoutLocks(({ mode }) => mode === 'append');
+    expect(await caughtInBank('order', { plant })).toMatch(/consumer has missed/);
   });
 });
