@@ -204,8 +204,8 @@ export class Proposer {
     if (ids.length > 0 && metadata.current()?.metadata.opened !== true)
       await metadata.open(deadlineMs - clock.monotonicMs());
     const startMs = clock.monotonicMs();
-    // A lost message must not cost all the time of a long call. Later ballots get longer, in case the disks are slow.
-    const maxMs = Math.max(LIMITS.requestMs, startMs - batch[0]!.sinceMs);
+    // A lost message must not cost a transaction all its time. Later ballots get longer, in case the disks are slow.
+    const maxMs = hasSteps ? Math.max(LIMITS.requestMs, startMs - batch[0]!.sinceMs) : Infinity;
     const round = new Round(this.#parts, {
       address: this.#address,
       operation: operationOf(batch[0]!),
