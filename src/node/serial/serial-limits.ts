@@ -68,6 +68,8 @@ export const SERIAL_LIMITS = {
   stepsAtOnce: 256,
   /** Ended attempts whose intents a node resolves in the background at once. */
   releases: 4_096,
+  /** Resolved attempts that a node remembers. */
+  resolvedAttempts: 4_096,
   /** The period and the number of partitions whose uses are counted, the uses that make one busy, and the factor by which alike counts differ. */
   uses: { periodMs: 5_000, partitions: 4_096, busy: 5, alike: 1.5 },
   /** The intents ahead in a line that make a partition busy. */

@@ -82,10 +82,15 @@ it('payments that wait for a turn keep their loans, and commit when it ends', as
 it('a long call outlasts the loss of the messages of a ballot', async () => {
   const { cluster, send, wait } = await transactionCluster();
   for (const peer of ['n2', 'n3']) cluster.network.cut('n1', peer);
-  const adding = send(transact([add('a', 1)]), 'n1', LIMITS.clientTotalMs);
-  await wait(100);
+  const adding = send(transact([add('a', 1), add('b', 1)]), 'n1', LIMITS.clientTotalMs);
+  await wait(20);
   cluster.network.healAll();
-  expect(await cluster.run(adding)).toMatchObject({ sums: [1n] });
+  // Other replies show that the voters are not frozen.
+  for (let i = 0; i < 3; i++) {
+    await cluster.execute('n1', { kind: 'get', key: 'other', level: 'all' });
+    await wait(500);
+  }
+  expect(await cluster.run(adding)).toMatchObject({ sums: [1n, 1n] });
 });
 
 it('a function with a turn borrows the busy keys that it has not read', async () => {
@@ -160,6 +165,18 @@ it('a loan aborts an earlier one of its age, which may not cover the call that h
   expect(cluster.scheduler.nowMs() - startMs).toBeLessThan(SERIAL_LIMITS.turnMs / 2);
   lent.resolve();
   expect(await cluster.run(young)).toMatchObject({ sums: [1n, 2n] });
+});
+
+it('a late copy of a loan locks nothing once the loan has ended', async () => {
+  const { cluster, hooks, call, wait, warmUp, total } = await marketplace();
+  await warmUp();
+  const loans: (() => Promise<unknown>)[] = [];
+  hooks.intercept = (step, _, run) => void (step.kind === 'intend' && loans.push(run));
+  await call(transact([add('fees', 1), add('merchant', 1)]));
+  await wait(10);
+  expect(await cluster.failure(loans[0]!())).toMatchObject({ code: 'KV_CONTENDED' });
+  await wait(3 * SERIAL_LIMITS.lateCommitMs);
+  expect(total('kv_serial_intents')).toBe(0);
 });
 
 it('a call across partitions that waits for seconds is sent once, although a put beside it is late', async () => {

@@ -325,7 +325,7 @@ export class Proposer {
     const seen = basis.keys.map((key) => draft.recordOf(key)?.version);
     round.repair(basis, draft);
     draft.expire(versions[0]!);
-    this.#failUnwanted(batch, round);
+    this.#failUnwanted(batch);
     this.#gather(batch, basis.quorumState.lockTable);
     // A command that timed out during the prepare was reported as not applied, so it must not run.
     const live = batch.filter((waiting) => this.#waiting.has(waiting));
@@ -384,12 +384,12 @@ export class Proposer {
    * Fails the commands that must not be proposed any more. After a pause of the process, the replies to
    * the prepare are handled before the timers fire.
    */
-  #failUnwanted(batch: readonly QueuedCommand[], round: Round): void {
+  #failUnwanted(batch: readonly QueuedCommand[]): void {
     const nowMs = this.#parts.context.clock.monotonicMs();
     for (const waiting of batch) {
       const { deadlineMs, isGivenUp } = waiting.submission;
       if (deadlineMs <= nowMs) waiting.timer.owner.onTimer();
-      else if (isGivenUp?.() === true) this.#fail(waiting, timeoutOf('write', round));
+      else if (isGivenUp?.() === true) this.#fail(waiting, blockedOf('commit'));
     }
   }
 

@@ -4,10 +4,13 @@ import { tokenOf } from '../../../core/ring/token.js';
 import type { Amendment } from '../../../core/serial/serial-messages.js';
 import type { PartitionAddress } from '../../../core/serial/state-format.js';
 import type { Step, StepResult } from '../../../core/serial/steps.js';
+import type { Version } from '../../../core/version/version.js';
 import { assert } from '../../../stdx/assert.js';
+import { LruCache } from '../../../stdx/lru-cache.js';
 import type { CompletedCommand, Submission } from '../paxos/batch.js';
 import { forwardStep, hedgeForward, ownerOf } from '../forwarding.js';
 import type { StepTask } from './resolver.js';
+import { nameOf } from '../paxos/registers.js';
 import { Round, type ProposerParts } from '../paxos/round.js';
 import { SERIAL_LIMITS } from '../serial-limits.js';
 import { votersOf } from '../paxos/voters.js';
@@ -28,6 +31,8 @@ interface RoutedStep extends Omit<StepTask, 'namespace' | 'partition'> {
 export class StepRouter {
   readonly #parts: ProposerParts;
   readonly #submit: Submit;
+  /** The attempts that this node has lately resolved. A late copy of their `intend` would lock its keys until it lapsed. */
+  readonly #resolved = new LruCache<string, true>({ maxEntries: SERIAL_LIMITS.resolvedAttempts });
 
   constructor(parts: ProposerParts, submit: Submit) {
     this.#parts = parts;
@@ -135,7 +140,12 @@ export class StepRouter {
   }
 
   #runHere(routed: RoutedStep, done: Done, reroute?: () => boolean): void {
-    const { address, step, deadlineMs, trace, onSent, isGivenUp } = routed;
+    const { address, step, deadlineMs, trace, onSent } = routed;
+    if (step.kind === 'resolve') this.#resolved.set(nameIn(address, step.attempt), true);
+    const isGivenUp =
+      step.kind === 'intend'
+        ? () => this.#resolved.get(nameIn(address, step.attempt)) === true
+        : routed.isGivenUp;
     this.#submit(address, {
       command: { kind: 'step', step },
       deadlineMs,
@@ -146,6 +156,10 @@ export class StepRouter {
       done: (completed) => done(completed instanceof KvError ? completed : resultOf(completed)),
     });
   }
+}
+
+function nameIn(address: PartitionAddress, attempt: Version): string {
+  return `${attempt.ms} ${attempt.logical} ${attempt.writerLo} ${nameOf(address)}`;
 }
 
 function resultOf({ effect, round }: CompletedCommand): StepResult | KvError {
