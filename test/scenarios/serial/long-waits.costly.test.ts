@@ -171,13 +171,37 @@ it('a late copy of a loan locks nothing once the loan has ended', async () => {
   const { cluster, hooks, call, wait, warmUp, total } = await marketplace();
   await warmUp();
   const loans: (() => Promise<unknown>)[] = [];
-  hooks.intercept = (step, _, run) => void (step.kind === 'intend' && loans.push(run));
+  hooks.intercept = (step, _, run) => {
+    if (step.kind === 'intend') loans.push(run);
+    return undefined;
+  };
   await call(transact([add('fees', 1), add('merchant', 1)]));
   await wait(10);
-  expect(await cluster.failure(loans[0]!())).toMatchObject({ code: 'KV_CONTENDED' });
+  expect(await cluster.run(loans[0]!())).toEqual({ kind: 'declined' });
   await wait(3 * SERIAL_LIMITS.lateCommitMs);
   expect(total('kv_serial_intents')).toBe(0);
 });
+
+it.each(['an intent', 'a loan'])(
+  'a call goes on if a waiter has ended an early copy of %s',
+  async (kind) => {
+    const { cluster, hooks, send, call, wait, warmUp } = await marketplace();
+    if (kind === 'a loan') await warmUp();
+    const late = Promise.withResolvers<void>();
+    hooks.intercept = (step, _, run) => {
+      if (step.kind !== 'intend') return undefined;
+      hooks.intercept = undefined;
+      return run()
+        .then(() => late.promise)
+        .then(run);
+    };
+    const paid = send(transact([add('fees', 1), add('merchant', 1)]), 'n1', LIMITS.clientTotalMs);
+    await wait(10);
+    await call(transact([add('merchant', 5)]), 'n1', LIMITS.clientTotalMs);
+    late.resolve();
+    expect(await cluster.run(paid)).toMatchObject({ sums: [1n, 6n] });
+  },
+);
 
 it('a call across partitions that waits for seconds is sent once, although a put beside it is late', async () => {
   const { cluster, hooks, wait } = await transactionCluster();

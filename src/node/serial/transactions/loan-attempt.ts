@@ -27,6 +27,7 @@ interface LoanQuery<T> {
 }
 
 const NO_VALUE = new Uint8Array(0);
+const ENDED = new KvError('KV_UNAVAILABLE', 'a waiter has ended an earlier copy of the loan');
 
 /** One loan from its request to its end. It is an attempt of its own, which a waiter may abort. */
 export class LoanAttempt<T extends BorrowingCall> {
@@ -147,11 +148,11 @@ export class LoanAttempt<T extends BorrowingCall> {
     this.#unanswered += 1;
     const result = await this.#parts.step({ deadlineMs, ...this.#lender }, step).catch(expected);
     this.#unanswered -= 1;
-    if (result instanceof KvError) {
-      if (this.#unanswered === 0) this.#granted.reject(result);
+    if (result instanceof KvError || result.kind === 'declined') {
+      if (this.#unanswered === 0) this.#granted.reject(result instanceof KvError ? result : ENDED);
       return;
     }
-    assert(result.kind === 'held', 'a loan has no id to repeat, and is never declined');
+    assert(result.kind === 'held', 'a loan has no id to repeat');
     this.#version ??= result.version;
     if (isSame(this.#version, result.version)) this.#granted.resolve(result);
     else await this.#free(step.attempt, result.version);

@@ -7,6 +7,7 @@ import type { Step, StepResult } from '../../../core/serial/steps.js';
 import type { Version } from '../../../core/version/version.js';
 import { assert } from '../../../stdx/assert.js';
 import { LruCache } from '../../../stdx/lru-cache.js';
+import { hasFeature } from '../../routing/operation-context.js';
 import type { CompletedCommand, Submission } from '../paxos/batch.js';
 import { forwardStep, hedgeForward, ownerOf } from '../forwarding.js';
 import type { StepTask } from './resolver.js';
@@ -142,18 +143,23 @@ export class StepRouter {
   #runHere(routed: RoutedStep, done: Done, reroute?: () => boolean): void {
     const { address, step, deadlineMs, trace, onSent } = routed;
     if (step.kind === 'resolve') this.#resolved.set(nameIn(address, step.attempt), true);
-    const isGivenUp =
-      step.kind === 'intend'
-        ? () => this.#resolved.get(nameIn(address, step.attempt)) === true
-        : routed.isGivenUp;
+    const isLate = (): boolean =>
+      step.kind === 'intend' &&
+      step.decider !== undefined &&
+      this.#resolved.get(nameIn(address, step.attempt)) === true &&
+      hasFeature(this.#parts.context, 'sharedLocks');
     this.#submit(address, {
       command: { kind: 'step', step },
       deadlineMs,
       trace,
       reroute,
       onSent,
-      isGivenUp,
-      done: (completed) => done(completed instanceof KvError ? completed : resultOf(completed)),
+      isGivenUp: routed.isGivenUp ?? isLate,
+      done: (completed) => {
+        if (!(completed instanceof KvError)) done(resultOf(completed));
+        // Its coordinator may still be waiting, if a waiter has ended an earlier copy.
+        else done(isLate() ? { kind: 'declined' } : completed);
+      },
     });
   }
 }

@@ -5,16 +5,16 @@ import { utf8Decode, utf8Encode } from '../../../../src/stdx/bytes.js';
 import { ScriptedNodes } from '../../client/scripted-nodes.js';
 
 /** Returns the decider of the last call, on a node that has coordinated all of them. */
-function deciderAfter(...calls: readonly string[]): string {
+function deciderAfter(...calls: readonly string[]): string | undefined {
   const roles = new RoleChooser(new ScriptedNodes(() => undefined).process);
   const deciders = calls.map((names) => {
     const keys = names.split(' ').map((name) => utf8Encode(name));
     const writes = keys.map((key) => ({ kind: 'delete', key }) as const);
     const participants = participantsOf({ conditions: [], writes }, keys[0]!);
     roles.count({ namespace: 1, participants });
-    return roles.rolesOf({ namespace: 1, participants }, true).decider;
+    return utf8Decode(roles.rolesOf({ namespace: 1, participants }, true).decider.partition);
   });
-  return utf8Decode(deciders.at(-1)!.partition);
+  return deciders.at(-1);
 }
 
 const times = (count: number, call: string): string[] => Array.from({ length: count }, () => call);
