@@ -15,7 +15,7 @@ import type { Effect, Write } from '../paxos/commands.js';
 import { RoleChooser } from './roles.js';
 import { hasFeature } from '../../routing/operation-context.js';
 import { participantsOf, type Participant } from './participants.js';
-import { answeringVotersOf, missingQuorumOf } from './quorum-checks.js';
+import { answeringVotersOf, missingQuorumOf, unlessFrozen } from './quorum-checks.js';
 import { isUserId, resultOf } from '../receipts/receipts.js';
 import { refusalOf, repeatOf, sumsAsGiven } from '../receipts/repeats.js';
 import { eachPartition } from './resolver.js';
@@ -164,7 +164,8 @@ export class TransactionCoordinator {
     const nowMs = context.clock.monotonicMs();
     const deadlineMs = Math.min(stepDeadlineMs(task, nowMs), nowMs + LIMITS.requestMs);
     await eachPartition(doubtful, async ({ partition }) => {
-      await resolver.lockTableOf({ namespace, partition, deadlineMs, trace }).catch(failAsWrite);
+      const reading = resolver.lockTableOf({ namespace, partition, deadlineMs, trace });
+      await unlessFrozen(context, { ...task, partition }, reading).catch(failAsWrite);
     }).catch(this.#noteFailure);
   }
 
