@@ -44,7 +44,7 @@ export interface SnapshotRequest extends DirectFields {
 
 /** Makes a snapshot wait for its keys, and keep other writers waiting until a `transact` names it. */
 export interface Turn {
-  /** Its name. Requests with one name and the same keys are copies of one call. */
+  /** Its name. Requests with one name and the same keys are copies of one call. See `serial/turn-age.ts`. */
   readonly age: Version;
   /** The longest that it keeps others waiting. With 0, it reserves nothing. */
   readonly holdMs: number;

@@ -2,6 +2,7 @@ import { byteText } from '../../stdx/byte-text.js';
 import { compareBytes } from '../../stdx/bytes.js';
 import { KvError } from '../errors.js';
 import type { SnapshotRequest, TransactRequest, Turn } from '../operations.js';
+import { nameAfterLoss } from '../serial/turn-age.js';
 import { unchangedSince, type PartitionSnapshot } from '../snapshot.js';
 import {
   conditionCount,
@@ -53,6 +54,7 @@ export const COMMIT_SHARE = 0.1;
  * - A **conflict** is a failed condition that wrote nothing. After any other error, a second run could apply too.
  * - After a conflict, a run that may write reads with a **turn**. The nodes' line orders the callers, so they never pause.
  * - The first turn reserves only the keys that were written or have conflicted. If that does not help, the next reserves all.
+ * - A caller that has lost a turn keeps its age, so it goes to the front of the line, and others do not take its keys again.
  * - A run that does not commit gives its turn back.
  * - A caller waits for its turn only until the time for the commit begins, and then gets KV_CONTENDED.
  */
@@ -86,14 +88,17 @@ interface EndedRun {
   readonly neededMs: number;
   /** Undefined if it was the first to have a conflict. */
   readonly holdMs: number | undefined;
+  /** A node's time when it got its turn, if it had one. */
+  readonly grantedMs: number | undefined;
 }
 
-/** Returns the turn of the run that follows a conflict. `age` only names it: the nodes decide whose turn is next. */
+/** Returns the turn of the run that follows a conflict. The time of `name` does not count, because it may be a client's. */
 export function claimAfter(
   { condition }: KvError,
-  { commit: { conditions, writes }, neededMs, holdMs }: EndedRun,
-  age: Version,
+  { commit: { conditions, writes }, neededMs, holdMs, grantedMs }: EndedRun,
+  name: Version,
 ): Claim {
+  const age = grantedMs === undefined ? name : nameAfterLoss(name, grantedMs);
   const wantedMs = Math.ceil((holdMs ?? TURN_SLACK_MS) + TURN_MS + 2 * neededMs);
   // Another key stands for a range in a turn.
   const isNarrow =
@@ -128,6 +133,7 @@ export class OptimisticRun {
   #neededMs = 0;
   #commit: Transaction = NOTHING;
   #readMs: number;
+  #grantedMs: number | undefined;
   /** A condition for each key of the turn that it holds, by `byteText`. */
   #reserved: Map<string, Condition> | undefined;
 
@@ -153,7 +159,12 @@ export class OptimisticRun {
       writerHi: random.nextU32(),
       writerLo: random.nextU32(),
     };
-    const ended = { commit: this.#commit, neededMs: this.#neededMs, holdMs: last?.holdMs };
+    const ended = {
+      commit: this.#commit,
+      neededMs: this.#neededMs,
+      holdMs: last?.holdMs,
+      grantedMs: this.#grantedMs,
+    };
     return new OptimisticRun(this.#caller, this.number + 1, claimAfter(conflict, ended, age));
   }
 
@@ -186,6 +197,7 @@ export class OptimisticRun {
       Math.max(1, Math.ceil(waitMsOf(this.#caller))),
     );
     if (snapshot instanceof KvError) return snapshot;
+    this.#grantedMs ??= snapshot.nowMs;
     const states = new Map(sent.map((key, at) => [key, snapshot.entries[at]!]));
     // A node of 0.10.0 reserves all the keys.
     const reserved = (this.#reserved ??= new Map<string, Condition>());

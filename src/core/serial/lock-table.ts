@@ -12,6 +12,7 @@ import {
   type KeyValue,
 } from './entry-fields.js';
 import { readReceipt, writeReceipt, type Receipt } from './receipt.js';
+import { keptAgeOf } from './turn-age.js';
 
 /** The unfinished transactions of one partition. Every proposal carries all of it, encoded. */
 export interface LockTable {
@@ -161,9 +162,10 @@ export function compareAttempts(a: Attempt, b: Attempt): number {
   return compareVersions(ageOf(a), ageOf(b)) || compareVersions(a.attempt, b.attempt);
 }
 
-/** A client names its turn, so a reservation is as old as its attempt, which a node has named. */
+/** A client names its first turn, so that reservation is as old as its attempt, which a node has named. */
 export function ageOf(one: Attempt | Holder): Version {
-  return 'decider' in one && one.decider === undefined ? one.attempt : one.age;
+  const isReservation = 'decider' in one && one.decider === undefined;
+  return isReservation ? (keptAgeOf(one.age) ?? one.attempt) : one.age;
 }
 
 /** A key that an intent writes. For an append, it is the lowest that the commit can assign. */

@@ -165,10 +165,10 @@ class RunCall {
     let next: Run = { ...Run.decode(EMPTY), version, conflicts: conflicts + 1, known };
     if (commit.writes.length > 0 && refusal !== undefined && known.length > 0) {
       const neededMs = Math.max(0, this.#env.clock.wallMs() - firstReadMs);
-      const age = last?.age ?? version;
-      const claim = claimAfter(refusal, { commit, neededMs, holdMs: last?.holdMs }, versionOf(age));
+      const ended = { commit, neededMs, holdMs: last?.holdMs, grantedMs: last && firstReadMs };
+      const claim = claimAfter(refusal, ended, versionOf(last?.age ?? version));
       const { keys, turn } = turnQuery(known, claim);
-      next = { ...next, known: keys, turn: { ...turn, age } };
+      next = { ...next, known: keys, turn: { ...turn, age: versionToBytes(turn.age) } };
     } else if (commit.writes.length === 0 && (conflicts > 0 || hasRange(commit)))
       next = { ...next, known: [], snapshot: '' };
     return { runAgain: true, token: this.#tokenOf(next, refusal?.supersededBy) };

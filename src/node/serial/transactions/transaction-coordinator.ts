@@ -1,5 +1,6 @@
 import { expected, KvError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
+import { keptAgeOf, withHeadStart } from '../../../core/serial/turn-age.js';
 import { formatVersion, type Version } from '../../../core/version/version.js';
 import { byteText } from '../../../stdx/byte-text.js';
 import {
@@ -86,14 +87,13 @@ export class TransactionCoordinator {
   }
 
   /**
-   * A call is as old as its arrival here, whatever its client's clock says. With a turn, it must be older
-   * than the calls that wait for that turn, which may hold its other keys. A turn with the time 0
+   * A call is as old as its arrival here, whatever its client's clock says. A turn with the time 0
    * marks a call that cancels a copy of itself, and so goes first.
    */
   ageOf({ turn }: Write): Version {
     const now = this.#parts.context.hlc.issue('order');
     if (turn === undefined) return now;
-    return { ...now, ms: turn.ms === 0 ? 0 : now.ms - LIMITS.clientTotalMs };
+    return turn.ms === 0 ? { ...now, ms: 0 } : (keptAgeOf(turn) ?? withHeadStart(now));
   }
 
   /** Makes attempts until one is neither aborted nor declined. @throws KvError */

@@ -1,11 +1,13 @@
 import { expect, it } from 'vitest';
 import { KvError } from '../../../../src/core/errors.js';
+import { LIMITS } from '../../../../src/core/limits.js';
 import type { Turn } from '../../../../src/core/operations.js';
 import {
   runOptimistically,
   type OptimisticCommit,
   type OptimisticRun,
 } from '../../../../src/core/retry/optimistic-loop.js';
+import { keptAgeOf } from '../../../../src/core/serial/turn-age.js';
 import { SeededRandom } from '../../../../src/sim/seeded-random.js';
 import { utf8Decode, utf8Encode } from '../../../../src/stdx/bytes.js';
 
@@ -13,6 +15,8 @@ const [FLAG, BUSY, OWN] = [utf8Encode('flag'), utf8Encode('busy'), utf8Encode('o
 const CONFLICT = new KvError('KV_CONDITION_FAILED', 'changed', {
   condition: { index: 0, key: BUSY, found: false, value: undefined, version: undefined },
 });
+
+const NODE_AHEAD_MS = 6_000;
 
 /** A caller with a timeout of a second, whose keys hold their own names. */
 function stage() {
@@ -30,7 +34,7 @@ function stage() {
       reads.push({ keys: keys.map((key) => utf8Decode(key)), turn, timeoutMs });
       const none = { found: false, version: undefined, expiresAtMs: undefined };
       return {
-        nowMs: 0,
+        nowMs: NODE_AHEAD_MS + time.nowMs,
         defaultTtlMs: undefined,
         entries: keys.map((value) => ({ value, ...none })),
       };
@@ -48,14 +52,31 @@ it('reserves the written and conflicting keys first, and all keys if that does n
     const commit = run.commitOf({ conditions: [], writes: [{ kind: 'delete', key: OWN }] });
     return run.number < 3 ? CONFLICT : commit;
   });
-  const age = reads[1]?.turn?.age;
+  const [first, age] = reads.slice(1).map(({ turn }) => turn?.age);
   expect(reads).toEqual([
     { keys: ['flag', 'busy', 'own'], turn: undefined, timeoutMs: 1_000 },
-    { keys: ['busy', 'own', 'flag'], turn: { age, holdMs: 420, reserved: 2 }, timeoutMs: 890 },
+    {
+      keys: ['busy', 'own', 'flag'],
+      turn: { age: first, holdMs: 420, reserved: 2 },
+      timeoutMs: 890,
+    },
     { keys: ['busy', 'flag', 'own'], turn: { age, holdMs: 540, reserved: 3 }, timeoutMs: 880 },
   ]);
   expect(end).toMatchObject({ turn: age, isOptimistic: true, conditions: { length: 3 } });
   expect(givenBack).toEqual([]);
+});
+
+it("keeps the node's time of the first turn that it has lost", async () => {
+  const { time, reads, caller, read } = stage();
+  await runOptimistically(caller, async (run) => {
+    await read(run);
+    time.nowMs += 10;
+    run.commitOf({ conditions: [], writes: [] });
+    return run.number < 4 ? CONFLICT : 'done';
+  });
+  const keptMs = NODE_AHEAD_MS + 10 - LIMITS.clientTotalMs;
+  const ages = reads.slice(1).map(({ turn }) => turn && keptAgeOf(turn.age)?.ms);
+  expect(ages).toEqual([undefined, keptMs, keptMs]);
 });
 
 it.each([true, false])(
