@@ -334,6 +334,7 @@ export class SerialCoordinator {
       readUnlocked: () => this.snapshots.read(request, unlocked),
       context,
       step: this.step,
+      resolver: this.#resolver,
       transactions: this.#transactions,
       copies: this.#snapshots,
       read,

@@ -2,7 +2,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import type { KvClient } from '../../../src/client/client.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { isSame } from '../../../src/core/serial/paxos-rules.js';
-import type { Step, StepOf } from '../../../src/core/serial/steps.js';
+import type { StepOf } from '../../../src/core/serial/steps.js';
 import { ReplicaRouter } from '../../../src/node/routing/replica-router.js';
 import { SERIAL_LIMITS } from '../../../src/node/serial/serial-limits.js';
 import type { NodeRun } from '../../../src/sim/node-run.js';
@@ -12,12 +12,7 @@ import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { LOG_LIMITS } from '../../../src/store/log/log-limits.js';
 import { withLittleUpkeep } from '../../support/cluster/booted-cluster.js';
 import { marketplace, move, plus, WHERE } from '../../support/serial/busy-keys.js';
-import {
-  add,
-  snapshot,
-  transact,
-  transactionCluster,
-} from '../../support/serial/transaction-cluster.js';
+import { add, transact, transactionCluster } from '../../support/serial/transaction-cluster.js';
 
 const TRANSFER = { writes: [plus('a', -5), plus('b', 5)] };
 
@@ -66,18 +61,6 @@ it.each([600, 1_500])(
     expect((await cluster.run(moving)).errors).toEqual([]);
   },
 );
-
-it('payments that wait for a turn keep their loans, and commit when it ends', async () => {
-  const { cluster, hooks, send, call, wait, warmUp } = await marketplace();
-  await warmUp();
-  const age = { ms: 1, logical: 0, writerHi: 1, writerLo: 1 };
-  await call(snapshot(['fees'], { turn: { age, holdMs: 100 } }));
-  let loans = 0;
-  hooks.intercept = (step) => void (loans += Number(step.kind === 'intend'));
-  const paid = send(transact([add('fees', 1), add('merchant', 1)]));
-  await wait(50);
-  expect([await cluster.run(paid), loans]).toMatchObject([{ sums: [1n, 1n] }, 1]);
-});
 
 it('a long call outlasts the loss of the messages of a ballot', async () => {
   const { cluster, send, wait } = await transactionCluster();
@@ -138,33 +121,6 @@ it('a slow loan gets the age of an older call, and its second intent is freed at
   await wait(3 * SERIAL_LIMITS.lateCommitMs);
   expect(total('kv_serial_intents')).toBe(0);
   expect(await numberOf('merchant')).toBe(2);
-});
-
-it('a loan aborts an earlier one of its age, which may not cover the call that has given it', async () => {
-  const { cluster, hooks, send, wait, warmUp } = await marketplace();
-  await warmUp();
-  const [decided, lent] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
-  const payment = [add('fees', 1), add('merchant', 1)];
-  hooks.intercept = ({ kind }, _, run) =>
-    kind === 'decide' ? decided.promise.then(run) : undefined;
-  const old = send(transact([add('{fees}:own', 1), add('merchant', 1)]));
-  await wait(10);
-  const loans: Step[] = [];
-  hooks.intercept = (step, _, run) =>
-    step.kind === 'intend' && step.loanIds && loans.push(step) === 1
-      ? lent.promise.then(run)
-      : undefined;
-  // The young call gets its loan with the old call's age, and then waits with it for a turn.
-  const age = { ms: 1, logical: 0, writerHi: 1, writerLo: 1 };
-  await cluster.run(send(snapshot(['fees'], { turn: { age, holdMs: SERIAL_LIMITS.turnMs } })));
-  const young = send(transact(payment));
-  await wait(10);
-  const startMs = cluster.scheduler.nowMs();
-  decided.resolve();
-  expect(await cluster.run(old)).toMatchObject({ sums: [1n, 1n] });
-  expect(cluster.scheduler.nowMs() - startMs).toBeLessThan(SERIAL_LIMITS.turnMs / 2);
-  lent.resolve();
-  expect(await cluster.run(young)).toMatchObject({ sums: [1n, 2n] });
 });
 
 it('a late copy of a loan locks nothing once the loan has ended', async () => {

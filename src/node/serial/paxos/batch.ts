@@ -36,6 +36,8 @@ export interface Submission {
   readonly trace: TraceRecorder | undefined;
   /** Offers to take the command back. If it returns true, `done` is never called. */
   readonly reroute?: ((mayApply: boolean) => boolean) | undefined;
+  /** Gives back the loans of a command that has to wait, and returns it without them. */
+  readonly giveBack?: (() => Submission) | undefined;
   /** Called before each proposal that may hold the command's effect. */
   readonly onSent?: (() => void) | undefined;
   /** Once this is true, the command fails instead of being proposed. */
@@ -45,7 +47,7 @@ export interface Submission {
 }
 
 export interface QueuedCommand {
-  readonly submission: Submission;
+  submission: Submission;
   readonly sinceMs: number;
   /** The earliest time at which its request may have reached this node's socket. */
   readonly readMs: number;

@@ -68,8 +68,8 @@ export type Effect =
       readonly result: StepResult;
       readonly loanEnds?: ReadonlyMap<Loan, StepResult>;
     }
-  /** A `decide` has changed nothing, and needs new loans. */
-  | { readonly kind: 'unlent' }
+  /** A `decide` has changed nothing, and needs new loans. If it has a place in a line, it keeps that until `leave`. */
+  | { readonly kind: 'unlent'; readonly leave?: (() => void) | undefined }
   /** The command has changed nothing, and runs in the next ballot. */
   | { readonly kind: 'again' }
   | { readonly kind: 'settled' }

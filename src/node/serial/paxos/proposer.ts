@@ -400,9 +400,11 @@ export class Proposer {
   ): readonly Effect[] {
     let steps: StepDraft | undefined;
     let blocked: Map<QueuedCommand, Intent> | undefined;
+    let hasUnlent = false;
     const run = (waiting: QueuedCommand, version: Version): Effect => {
       const { command } = waiting.submission;
       if (command.kind === 'step') {
+        if (hasUnlent && this.#line?.isBehindAway(waiting) === true) return { kind: 'again' };
         const setting = { loans: command.loans, behind: this.#line?.behindOf(waiting, blocked) };
         return (steps ??= new StepDraft(draft)).run(command.step, version, setting);
       }
@@ -412,7 +414,9 @@ export class Proposer {
     const effects = live.map((waiting, at) => {
       const effect = run(waiting, versions[at]!);
       if (effect.kind === 'blocked') (blocked ??= new Map()).set(waiting, effect.by);
-      return effect;
+      if (effect.kind !== 'unlent') return effect;
+      hasUnlent = true;
+      return { ...effect, leave: this.#line?.keepPlace(waiting) };
     });
     return steps?.endLoans(effects, versions[versions.length - 1]!) ?? effects;
   }
@@ -435,6 +439,7 @@ export class Proposer {
     waiting.blocker = intent;
     this.#parts.contended.add(this.#address);
     if (this.#yield(waiting)) return;
+    waiting.submission = waiting.submission.giveBack?.() ?? waiting.submission;
     const { timers, clock } = this.#parts.context;
     // Its caller must hear in time that it was not applied.
     if (waiting.submission.command.kind === 'write')
@@ -586,13 +591,14 @@ export class Proposer {
   }
 
   #end(waiting: QueuedCommand, result: CompletedCommand | KvError): void {
-    if (this.#remove(waiting)) waiting.submission.done(result);
+    const isAway = 'effect' in result && result.effect.kind === 'unlent';
+    if (this.#remove(waiting, isAway)) waiting.submission.done(result);
   }
 
-  #remove(waiting: QueuedCommand): boolean {
+  #remove(waiting: QueuedCommand, isAway = false): boolean {
     if (!this.#waiting.delete(waiting)) return false;
     this.#parts.context.timers.cancel(waiting.timer);
-    this.#line?.leave(waiting);
+    if (!isAway) this.#line?.leave(waiting);
     this.#wake?.();
     return true;
   }

@@ -1,11 +1,11 @@
 import type { KvError } from '../../../core/errors.js';
 import type { PartitionAddress } from '../../../core/serial/state-format.js';
-import type { StepOf } from '../../../core/serial/steps.js';
+import type { StepOf, StepResult } from '../../../core/serial/steps.js';
 import { within } from '../../../env/within.js';
 import { byteText } from '../../../stdx/byte-text.js';
 import { OperationTimer } from '../../routing/operation-timers.js';
-import type { CompletedCommand, Submission } from '../paxos/batch.js';
-import type { Command, Loan } from '../paxos/commands.js';
+import type { Submission } from '../paxos/batch.js';
+import type { Command, Effect, Loan } from '../paxos/commands.js';
 import { blockedOf } from '../paxos/round-failure.js';
 import type { ProposerParts } from '../paxos/round.js';
 import { SERIAL_LIMITS } from '../serial-limits.js';
@@ -22,7 +22,12 @@ interface Call extends BorrowingCall {
   readonly lenders: readonly string[];
   /** Runs while the call is not with the proposer. */
   readonly timer: OperationTimer;
+  /** Set while the decider's line keeps its place. */
+  place?: { readonly leave: () => void; readonly untilMs: number } | undefined;
 }
+
+/** Called when a call no longer needs the loans of its batch. */
+type OnEnd = (effect: Effect | undefined) => void;
 
 const DECLINED = { kind: 'stepped', result: { kind: 'declined' } } as const;
 
@@ -74,7 +79,9 @@ export class Borrower {
    * may wait for a transaction which waits for this call's intents.
    */
   #checkWait(call: Call): void {
-    if (this.#parts.context.clock.monotonicMs() < call.submission.deadlineMs) {
+    const nowMs = this.#parts.context.clock.monotonicMs();
+    if (nowMs < call.submission.deadlineMs) {
+      if (call.place !== undefined && nowMs >= call.place.untilMs) call.place.leave();
       for (const one of this.#loansOf(call)) one.inheritAge(call);
       this.#setTimer(call);
       return;
@@ -87,6 +94,7 @@ export class Borrower {
   /** Returns false if the call has left already. */
   #take(call: Call): boolean {
     this.#parts.context.timers.cancel(call.timer);
+    call.place?.leave();
     return this.#waiting.delete(call);
   }
 
@@ -168,21 +176,23 @@ export class Borrower {
     const { counters, submit } = this.#parts;
     const loans = new Map(used.map((one) => [one.name, one.spend()]));
     // Loans serve one decision. A call that is not part of it will ask for new ones.
-    const first = Promise.withResolvers<CompletedCommand | KvError>();
+    const ran = Promise.withResolvers<void>();
+    let known: ReadonlyMap<Loan, StepResult> | undefined;
+    const onEnd: OnEnd = (effect) => {
+      if (effect?.kind === 'stepped') known ??= effect.loanEnds;
+      ran.resolve();
+    };
     const submissions = calls.map((call) => {
       this.#take(call);
       const own = call.lenders.flatMap((name) => loans.get(name) ?? []);
-      return this.#submissionOf(call, own, first.resolve);
+      return this.#submissionOf(call, own, onEnd);
     });
     counters.batches.inc();
     submit(this.#address, submissions);
-    const ends = first.promise.then((end) =>
-      'effect' in end && end.effect.kind === 'stepped' ? end.effect.loanEnds : undefined,
-    );
     for (const one of used)
       void this.#end(
         one,
-        ends.then((known) => one.release(known)),
+        ran.promise.then(() => one.release(known)),
       );
   }
 
@@ -193,21 +203,32 @@ export class Borrower {
     this.#advance();
   }
 
-  #submissionOf(
-    call: Call,
-    loans: readonly Loan[] | undefined,
-    onEnd?: Submission['done'],
-  ): Submission {
+  #submissionOf(call: Call, loans: readonly Loan[] | undefined, onEnd?: OnEnd): Submission {
     const { step, submission } = call;
     const done: Submission['done'] = (result) => {
-      onEnd?.(result);
+      const effect = 'effect' in result ? result.effect : undefined;
+      onEnd?.(effect);
       this.#submitted -= 1;
-      if ('effect' in result && result.effect.kind === 'unlent') this.#enqueue(call);
-      else submission.done(result);
+      if (effect?.kind === 'unlent') {
+        const untilMs = this.#parts.context.clock.monotonicMs() + SERIAL_LIMITS.turnMs;
+        call.place = effect.leave && { leave: effect.leave, untilMs };
+        this.#enqueue(call);
+      } else submission.done(result);
       this.#endIfIdle();
     };
     this.#submitted += 1;
-    return { ...submission, command: { kind: 'step', step, loans }, reroute: undefined, done };
+    const bare = {
+      ...submission,
+      command: { kind: 'step', step },
+      reroute: undefined,
+      done,
+    } as const;
+    if (loans === undefined) return bare;
+    const giveBack = (): Submission => {
+      onEnd?.(undefined);
+      return bare;
+    };
+    return { ...bare, command: { kind: 'step', step, loans }, giveBack };
   }
 
   /**

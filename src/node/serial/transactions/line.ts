@@ -44,6 +44,8 @@ interface Place {
   /** The number of holders that must come and go before it. */
   depth: number;
   isAsleep: boolean;
+  /** It has left the proposer to get its loans. */
+  isAway: boolean;
   hasSlept: boolean;
 }
 
@@ -124,6 +126,29 @@ export class Line {
       });
   }
 
+  /** Keeps the place of a `decide` that has waited, and now needs its loans. Returns the function that ends that. */
+  keepPlace(waiting: QueuedCommand): (() => void) | undefined {
+    const place = this.#places.get(waiting);
+    if (place === undefined) return undefined;
+    place.isAway = true;
+    this.#isStale = true;
+    return () => {
+      this.leave(waiting);
+      this.#parts.wake();
+    };
+  }
+
+  /** Whether a command would overtake a call that has just gone for its loans. */
+  isBehindAway(waiting: QueuedCommand): boolean {
+    const place = this.#places.get(waiting);
+    if (place === undefined || !mustQueue(place) || place.intend?.part.isOptimistic) return false;
+    const ahead = new LockSet<Place>();
+    for (const one of this.#places.values()) if (one.isAway) ahead.add(one, one.locks);
+    return (
+      ahead.conflictOf(place.locks, ({ age }) => compareVersions(age, place.age) < 0) !== undefined
+    );
+  }
+
   leave(waiting: QueuedCommand): void {
     const place = this.#places.get(waiting);
     if (place === undefined) return;
@@ -193,7 +218,8 @@ export class Line {
     const { intend, locks } = place;
     const before = !mustQueue(place)
       ? undefined
-      : ahead.conflictOf(locks, (one) => one.isAsleep || one.intend !== undefined)?.holder;
+      : ahead.conflictOf(locks, (one) => one.isAsleep || one.isAway || one.intend !== undefined)
+          ?.holder;
     place.behind = before?.blocker ?? before?.behind;
     place.depth = before === undefined ? 0 : before.depth + Number(before.intend !== undefined);
     place.isAsleep =
@@ -236,6 +262,7 @@ export class Line {
         behind: undefined,
         depth: 0,
         isAsleep: false,
+        isAway: false,
         hasSlept: false,
       };
       this.#order.push(place);
@@ -285,9 +312,6 @@ export function inLineOrder(batch: readonly QueuedCommand[]): readonly QueuedCom
 function wounds({ submission: { command } }: QueuedCommand, intent: Intent): boolean {
   if (command.kind === 'snapshot') return command.turn !== undefined;
   const step = stepOf(command);
-  // A loan may have the age of a call that it does not cover, and must not hold up the next loan of that call.
-  if (step?.kind === 'intend' && step.loanIds && intent.loanIds && isSame(step.age, intent.age))
-    return compareVersions(step.attempt, intent.attempt) > 0;
   const mayWound = step?.kind === 'decide' || (step?.kind === 'intend' && step.mayWound);
   return mayWound && compareAttempts(step, intent) < 0;
 }

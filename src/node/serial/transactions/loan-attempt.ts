@@ -11,6 +11,7 @@ import { sizeOf, type Submission } from '../paxos/batch.js';
 import { keysReadIn, type Loan } from '../paxos/commands.js';
 import { SERIAL_LIMITS } from '../serial-limits.js';
 import type { AttemptParts, ResultOf } from './attempt.js';
+import { dropping } from './resolver.js';
 
 /** A `decide` that borrows. */
 export interface BorrowingCall {
@@ -138,8 +139,7 @@ export class LoanAttempt<T extends BorrowingCall> {
   }
 
   async #free(attempt: Version, version: Version | undefined): Promise<void> {
-    const step = { kind: 'resolve', attempt, version, outcome: undefined, above: attempt } as const;
-    await this.#parts.step(this.#lender, step).catch(expected);
+    await this.#parts.step(this.#lender, dropping(attempt, version)).catch(expected);
   }
 
   /** The first grant counts. A later request finds the same intent, or stores another, which is freed at once. */

@@ -148,6 +148,17 @@ export class Resolver {
       await this.#step(decider, { kind: 'forget', attempt: forgets }).catch(expected);
   }
 
+  /** Removes the reservations of a turn that has failed, in the background. */
+  giveUp(
+    namespace: number,
+    attempt: Version,
+    held: readonly Pick<PartitionId, 'partition'>[],
+  ): void {
+    const step = dropping(attempt, undefined);
+    for (const { partition } of held)
+      this.inBackground(() => this.#step({ namespace, partition }, step));
+  }
+
   /** Returns the outcome only if it names this intent. Any other intent is dropped. */
   outcomeFor(
     partition: Uint8Array,
@@ -209,6 +220,11 @@ export function eachPartition<T>(
   work: (item: T) => Promise<void>,
 ): Promise<void> {
   return eachAtOnce(items, Math.min(items.length, SERIAL_LIMITS.stepsAtOnce), work);
+}
+
+/** Returns the step that removes an intent which has nothing to apply. */
+export function dropping(attempt: Version, version: Version | undefined): StepOf<'resolve'> {
+  return { kind: 'resolve', attempt, version, outcome: undefined, above: attempt };
 }
 
 /** Of an outcome's intents, the step `resolve` needs only its own, and only if that is a loan. */

@@ -63,9 +63,13 @@ export class RoleChooser {
     if (borrower !== undefined) raise(nameOf({ namespace, partition: borrower }), 4 * busy);
   }
 
-  /** Returns the busiest participant, or else the first. */
-  busiestOf(call: Call): Participant {
-    return busiestOf(this.#busyOf(call)) ?? call.participants[0]!;
+  /** Returns the busiest participant and those that are not busy, or else only the first. */
+  rankingOf(call: Call): { readonly busiest: Participant; readonly quiet: readonly Participant[] } {
+    const { participants } = call;
+    const busy = this.#busyOf(call);
+    const busiest = busiestOf(busy);
+    if (busiest === undefined) return { busiest: participants[0]!, quiet: [] };
+    return { busiest, quiet: participants.filter((one) => !busy.has(one)) };
   }
 
   /**
@@ -84,12 +88,16 @@ export class RoleChooser {
           busiestOf(busy) ??
           participants[0]!);
     // Such commits rarely share a batch, and a loan for one call costs more than an intent.
-    const isWide = call.write?.isOptimistic === true && busy.size > SERIAL_LIMITS.optimisticBusy;
+    const isOptimistic = call.write?.isOptimistic === true;
+    const isWide = isOptimistic && busy.size > SERIAL_LIMITS.optimisticBusy;
     if (!mayBorrow || writers.length === 0 || isWide)
       return { decider, borrowed: [], quiet: NOBODY };
     // A turn has reserved the keys that its call tests, and only the call's own step ends a reservation.
     const mayLend = (one: Participant): boolean =>
       call.turn === undefined || one.conditions.length === 0;
+    // Of the functions that read and write a key, one in a batch can commit. The batch would only wait for that loan.
+    const isExclusive = ({ conditions, writes }: Participant): boolean =>
+      isOptimistic && conditions.length > 0 && writes.length > 0;
     const quiet = new Set(participants.filter((one) => !busy.has(one) && mayLend(one)));
     const borrowed: Participant[] = [];
     let { keys, bytes }: Record<'keys' | 'bytes', number> = SERIAL_LIMITS.borrowed;
@@ -99,6 +107,7 @@ export class RoleChooser {
       if (
         one === decider ||
         !mayLend(one) ||
+        isExclusive(one) ||
         ownKeys > keys ||
         ownBytes > bytes ||
         rangesIn(one).length > 0

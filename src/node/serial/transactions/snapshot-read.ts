@@ -11,7 +11,7 @@ import { byteText } from '../../../stdx/byte-text.js';
 import type { CallTask } from './attempt.js';
 import type { CallCopies } from './call-copies.js';
 import { readersOf, type Participant } from './participants.js';
-import { eachPartition, type RunStep } from './resolver.js';
+import { eachPartition, type Resolver, type RunStep } from './resolver.js';
 import { hasFeature } from '../../routing/operation-context.js';
 import type { ProposerParts } from '../paxos/round.js';
 import type { PartitionCalls } from '../snapshots/key-read.js';
@@ -20,6 +20,7 @@ import { takeTurn } from './turns.js';
 
 interface SnapshotReadParts extends Pick<ProposerParts, 'context'>, Pick<PartitionCalls, 'read'> {
   readonly step: RunStep;
+  readonly resolver: Resolver;
   readonly transactions: TransactionCoordinator;
   readonly copies: CallCopies<PartitionSnapshot>;
   /** Reads all the keys from their replicas, which needs the feature `snapshots`. @throws KvError */

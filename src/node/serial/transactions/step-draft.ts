@@ -61,13 +61,8 @@ export class StepDraft {
     switch (step.kind) {
       case 'intend':
         return this.intend(step, version, behind);
-      case 'decide': {
-        const unused = loans?.filter((one) => this.#lent?.has(one) !== true) ?? [];
-        const effect = this.decide(step, version, loans);
-        // A call that must wait keeps its loans. While it took new ones, the next turn would block it again.
-        if (effect.kind === 'blocked') for (const one of unused) this.#lent?.delete(one);
-        return effect;
-      }
+      case 'decide':
+        return this.decide(step, version, loans);
       case 'abort':
         return this.abort(step.attempt, version);
       case 'resolve':

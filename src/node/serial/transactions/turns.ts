@@ -8,7 +8,7 @@ import type { Participant } from './participants.js';
 import { eachPartition } from './resolver.js';
 import type { TransactionCoordinator } from './transaction-coordinator.js';
 
-interface TurnParts extends Pick<AttemptParts, 'context' | 'step'> {
+interface TurnParts extends Pick<AttemptParts, 'context' | 'step' | 'resolver'> {
   readonly transactions: TransactionCoordinator;
 }
 
@@ -20,13 +20,13 @@ interface TurnQuery extends Pick<SnapshotRequest, 'keysOnly'> {
 }
 
 /**
- * Reserves and reads the keys of a turn. The busiest partition comes first, so that the rivals for these keys
- * stand in one line, and hold nothing meanwhile. A key that the turn only tests is reserved too: a plain read
+ * Reserves and reads the keys of a turn. Like a commit, it takes its quiet partitions first, then the busiest,
+ * and then the rest. So rivals stand in one line, and hold no busy key meanwhile. A key that the turn only tests is reserved too: a plain read
  * could wait for an intent whose call waits for this turn.
  * @throws KvError
  */
 export async function takeTurn(
-  { context, step, transactions }: TurnParts,
+  { context, step, resolver, transactions }: TurnParts,
   task: CallTask,
   { turn, participants, keysOnly, onRead }: TurnQuery,
 ): Promise<void> {
@@ -40,7 +40,9 @@ export async function takeTurn(
   };
   const reserved = (hasFeature(context, 'sharedLocks') ? turn.reserved : undefined) ?? Infinity;
   const wanted = participants.filter(({ ranks }) => ranks[0]! < Math.max(1, reserved));
-  const first = transactions.roles.busiestOf({ namespace: task.namespace, participants: wanted });
+  const { namespace } = task;
+  const { busiest, quiet } = transactions.roles.rankingOf({ namespace, participants: wanted });
+  const held = new Set<Participant>();
   const exclusive = new Set(wanted);
   const none = { conditions: [], writes: [], ranks: [], call: undefined, fromMs: undefined };
   const reserve = async (participant: Participant): Promise<void> => {
@@ -51,18 +53,25 @@ export async function takeTurn(
       {
         kind: 'intend',
         part,
-        mayWound: participant !== first,
+        mayWound: participant !== busiest || quiet.length > 0,
         isShared: !exclusive.has(participant),
         ...holder,
       },
     );
     assert(result.kind === 'held' && result.snapshot !== undefined, 'a reservation reads its keys');
+    held.add(participant);
     onRead(participant, result.snapshot);
   };
   await transactions.checkQuorums(task, participants);
-  await reserve(first);
-  await eachPartition(
-    participants.filter((one) => one !== first),
-    reserve,
-  );
+  try {
+    await eachPartition(quiet, reserve);
+    await reserve(busiest);
+    await eachPartition(
+      participants.filter((one) => !held.has(one)),
+      reserve,
+    );
+  } catch (error) {
+    resolver.giveUp(namespace, holder.attempt, [...held]);
+    throw error;
+  }
 }
