@@ -439,7 +439,6 @@ export class Proposer {
     waiting.blocker = intent;
     this.#parts.contended.add(this.#address);
     if (this.#yield(waiting)) return;
-    waiting.submission = waiting.submission.giveBack?.() ?? waiting.submission;
     const { timers, clock } = this.#parts.context;
     // Its caller must hear in time that it was not applied.
     if (waiting.submission.command.kind === 'write')

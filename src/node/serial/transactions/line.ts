@@ -111,6 +111,9 @@ export class Line {
   block(waiting: QueuedCommand, intent: Intent): void {
     // The resolver's pauses have grown if only younger commands have waited so far.
     const isUrgent = wounds(waiting, intent) && this.#waitersOf(intent) !== 'older';
+    // The holder may need this call's loans. But of two deciders that borrow each other, one must not give way.
+    if (intent.decider === undefined || !wounds(waiting, intent))
+      waiting.submission = waiting.submission.giveBack?.() ?? waiting.submission;
     const place = this.#placeOf(waiting);
     place.blocker = intent;
     place.isAsleep = true;
