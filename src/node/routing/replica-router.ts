@@ -231,6 +231,13 @@ export class ReplicaRouter {
     return this.#parts.liveness.stateOf(nodeId) !== 'down' && this.#isConnectable(nodeId);
   }
 
+  /** Whether gossip calls a node up, and it has not refused a connection. Its link may be broken for a moment. */
+  seemsToRun(nodeId: NodeId): boolean {
+    const { liveness, peers } = this.#parts;
+    const isRefused = peers.linkTo(nodeId)?.failure()?.error.reason === 'refused';
+    return nodeId === this.ownId || (liveness.stateOf(nodeId) === 'up' && !isRefused);
+  }
+
   #isConnectable(nodeId: NodeId): boolean {
     const state = this.#parts.peers.linkTo(nodeId)?.state();
     return state !== undefined && state !== 'broken';

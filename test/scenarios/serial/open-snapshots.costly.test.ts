@@ -205,6 +205,16 @@ describe('an open snapshot', () => {
     expect(textsOf(await run(snapshot.getMany(keys)))).toEqual(['old', 'old']);
   });
 
+  it('loses no range whose replica is up, but has just lost its connections', async () => {
+    const { cluster, kv, run, keyOn, wait } = await snapshotCluster({ replication: { dc1: 1 } });
+    const keys = [keyOn('n1'), keyOn('n2'), keyOn('n3')];
+    for (const key of keys) await run(kv.put(key, 'old'));
+    for (const peer of ['n1', 'n2']) cluster.network.reset('n3', peer);
+    const snapshot = await run(kv.snapshot());
+    await wait(1_000);
+    expect(textsOf(await run(snapshot.getMany(keys)))).toEqual(['old', 'old', 'old']);
+  });
+
   it('opens without the range of a replica that stays frozen', async () => {
     const { cluster, kv, run, keyOn } = await snapshotCluster({ replication: { dc1: 1 } });
     await run(kv.put(keyOn('n2'), 'old'));

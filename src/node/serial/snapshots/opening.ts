@@ -131,16 +131,16 @@ export class Opening {
   }
 
   /**
-   * Fails if a range lacks only nodes that are late, but up. Another coordinator or a later opening may
+   * Fails if a range lacks only nodes that are late or not connected, but up. Another coordinator or a later opening may
    * reach them, whereas this snapshot would lack the range until it ends.
    * @throws KvError
    */
   checkLateNodes(): void {
     const { router } = this.#call.context;
-    const isLate = (nodeId: NodeId): boolean =>
-      this.absent.get(nodeId)?.code === 'KV_READ_TIMEOUT' &&
-      router.livenessOf(nodeId).state === 'up';
-    const late = new Set(this.absent.keys().filter(isLate));
+    const late = new Set<NodeId>();
+    for (const [nodeId, { code }] of this.absent)
+      if ((code === 'KV_READ_TIMEOUT' || code === 'KV_UNREACHABLE') && router.seemsToRun(nodeId))
+        late.add(nodeId);
     for (const range of late.size === 0 ? [] : this.#participants.rangesOf(late)) {
       const nodes = range.plan.replicas.map(({ nodeId }) => nodeId);
       const mayVote = (at: number): boolean => late.has(nodes[at]!) || !this.absent.has(nodes[at]!);
