@@ -65,12 +65,14 @@ export class CommitOrder {
     const { entries, ranges, changed } = reading;
     if (changed.length > 0) return `gives two answers for ${changed[0]}`;
     const isRead = (key: string): boolean => entries.has(key) || ranges.some((has) => has(key));
-    // A range that is lost for a snapshot has not learned the cut, so its later versions may be lower.
-    const mayShow = (one: Transfer): boolean =>
-      one.startMs <= endMs || one.writes.some(({ key }) => isRead(key));
-    const isDue = (one: Transfer): boolean =>
-      (one.appliedMs ?? endMs) < startMs ||
-      ((one.version?.ms ?? 0) <= (cutMs ?? -1) && mayShow(one));
+    const isDue = (one: Transfer): boolean => {
+      const isEarlier = (one.appliedMs ?? endMs) < startMs;
+      if (cutMs === undefined) return isEarlier;
+      const isInCut = (one.version?.ms ?? 0) <= cutMs;
+      // A range that is lost for a snapshot has no part in the cut. Its earlier versions may be above it, and its later ones below.
+      const isShown = one.writes.some(({ key }) => isRead(key));
+      return isShown ? isEarlier || isInCut : isInCut && one.startMs <= endMs;
+    };
     const moment = new Set(this.#needs.keys().filter(isDue));
     for (const [key, entry] of entries) {
       if (entry === undefined) continue;

@@ -157,3 +157,22 @@ describe('a reading from 10 to 20 ms', () => {
     expect([49, 50].map((wallMs) => isMoment([hold], {}, wallMs))).toEqual([false, true]);
   });
 });
+
+describe('a snapshot whose cut is below an acknowledged write', () => {
+  const problemOf = (state: State): string | undefined => {
+    const reading = new Reading();
+    for (const [key, entry] of entriesOf(state)) reading.entries.set(key, entry);
+    const order = orderOf([{ writes: [add('a', 1)] }, { writes: [add('b', 1)], appliedMs: 5 }]);
+    const times = { startMs: 10, endMs: 20, cutMs: 1, highestWallMs: 0 };
+    return order.problemOf({ kind: 'snapshot', reading, ...times });
+  };
+
+  it('is right while it cannot read that key', () => {
+    expect(problemOf({ a: ['1', 1] })).toBeUndefined();
+  });
+
+  it('is wrong once it answers for that key, in either way', () => {
+    expect(problemOf({ a: ['1', 1], b: undefined })).toContain('has b as missing');
+    expect(problemOf({ a: ['1', 1], b: ['1', 2] })).toContain('after its moment');
+  });
+});
