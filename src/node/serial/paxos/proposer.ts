@@ -32,7 +32,7 @@ import {
 import { idsOf, isPutOff, partOf, stepOf, type Effect } from './commands.js';
 import { Draft, type DraftBasis } from './draft.js';
 import { stepDeadlineMs } from '../transactions/attempt.js';
-import { inLineOrder, Line } from '../transactions/line.js';
+import { isForget, Line } from '../transactions/line.js';
 import type { Resolver } from '../transactions/resolver.js';
 import { rangesReadBy } from './range-draft.js';
 import { blockedOf, failureOf, isRefusedByAll, timeoutOf, withOutcome } from './round-failure.js';
@@ -140,7 +140,7 @@ export class Proposer {
       try {
         batch = this.#nextBatch();
         if (batch.length > 0) await this.#runRound(batch);
-        else if (this.#waiting.size > 0 && this.#isAllAsleep())
+        else if (this.#waiting.size > 0 && this.#isAtRest())
           await new Promise<void>((resolve) => (this.#wake = resolve));
       } catch (error) {
         await this.#retryOrFail(batch.length > 0 ? batch : [...this.#waiting], expected(error));
@@ -154,9 +154,10 @@ export class Proposer {
     for (const waiting of this.#waiting) this.#fail(waiting, error);
   }
 
-  #isAllAsleep(): boolean {
+  #isAtRest(): boolean {
     const line = this.#line;
-    return line?.isStale === false && this.#waiting.values().every((one) => line.isAsleep(one));
+    const rests = (one: QueuedCommand): boolean => line?.isAsleep(one) === true || isForget(one);
+    return line?.isStale === false && line.hasSleepers && this.#waiting.values().every(rests);
   }
 
   /** @throws KvError if the namespace is gone */
@@ -183,7 +184,9 @@ export class Proposer {
       bytes += size.bytes;
       if (keys >= SERIAL_LIMITS.batchKeys || bytes >= SERIAL_LIMITS.batchBytes) break;
     }
-    return this.#line === undefined ? batch : inLineOrder(batch);
+    const urgent = this.#line?.batchOf(batch) ?? batch;
+    // A `forget` must not wait if it has cut the batch short.
+    return urgent.length > 0 || this.#isAtRest() ? urgent : batch;
   }
 
   async #runRound(batch: readonly QueuedCommand[]): Promise<void> {
@@ -435,6 +438,7 @@ export class Proposer {
   /** Waiters gather in the first owner's queue, where they are served in order. */
   #park(waiting: QueuedCommand, intent: Intent, round: Round): void {
     if (!this.#waiting.has(waiting)) return;
+    const isNew = !isSameIntent(intent, waiting.blocker);
     if (waiting.blocker === undefined) this.#parts.counters.blocked.inc();
     waiting.blocker = intent;
     this.#parts.contended.add(this.#address);
@@ -459,6 +463,7 @@ export class Proposer {
       this.#address,
     );
     this.#line.block(waiting, intent);
+    if (isNew) this.#line.noteResolves(waiting, this.#waiting);
   }
 
   /** Prepares for the next ballot after one without a quorum. @throws KvError if replicas failed */

@@ -15,7 +15,7 @@ import { formatDuration } from '../../../stdx/duration.js';
 import { medianOf } from '../../../stdx/median.js';
 import { RingBuffer } from '../../../stdx/ring-buffer.js';
 import type { OperationContext } from '../../routing/operation-context.js';
-import type { QueuedCommand } from '../paxos/batch.js';
+import { operationOf, type QueuedCommand } from '../paxos/batch.js';
 import { stepOf, transactionIn } from '../paxos/commands.js';
 import { SERIAL_LIMITS } from '../serial-limits.js';
 import { isIdLock, LockSet, locksOfCommand, locksOfIntent, type Lock } from './locks.js';
@@ -75,6 +75,10 @@ export class Line {
     return this.#isStale;
   }
 
+  get hasSleepers(): boolean {
+    return this.#places.values().some(({ isAsleep }) => isAsleep);
+  }
+
   isAsleep(waiting: QueuedCommand): boolean {
     return this.#places.get(waiting)?.isAsleep === true;
   }
@@ -92,6 +96,22 @@ export class Line {
     const ahead = new LockSet<Intent>();
     for (const [other, by] of blocked) ahead.add(by, this.#places.get(other)?.locks ?? []);
     return place.behind ?? ahead.conflictOf(place.locks, (by) => !this.#isStuck(by))?.holder;
+  }
+
+  /**
+   * Puts the commands that take locks at the end of a batch, oldest first. The others may have just freed a key.
+   * A `forget` waits for a ballot that writes anyway, as that of a sleeper will.
+   */
+  batchOf(awake: readonly QueuedCommand[]): readonly QueuedCommand[] {
+    const urgent = awake.filter((one) => !isForget(one));
+    const mayWait = awake.length - urgent.length < SERIAL_LIMITS.waitingForgets && this.hasSleepers;
+    if (mayWait && urgent.every((one) => operationOf(one) === 'read')) return urgent;
+    return awake.toSorted((a, b) => {
+      const first = intendOf(a);
+      const second = intendOf(b);
+      if (first !== undefined && second !== undefined) return compareAttempts(first, second);
+      return Number(first !== undefined) - Number(second !== undefined);
+    });
   }
 
   /** Returns the key for which each sleeping command waits. */
@@ -169,11 +189,21 @@ export class Line {
     this.#free((blocker) => !intents.some((one) => isSameIntent(one, blocker)));
   }
 
-  /** Wakes those who wait for the turn that a new command ends, so that they share its ballot. */
+  /** Wakes those who can go on once a new command has ended a turn or an intent, so that they share its ballot. */
   noteArrival({ submission: { command } }: QueuedCommand): void {
-    const turn = stepOf(command)?.kind === 'intend' ? undefined : transactionIn(command)?.turn;
+    const step = stepOf(command);
+    if (step?.kind === 'resolve')
+      this.#free(({ attempt }, place) => isSame(attempt, step.attempt) && isTurn(place));
+    const turn = step?.kind === 'intend' ? undefined : transactionIn(command)?.turn;
     if (turn !== undefined)
       this.#free(({ decider, age }) => decider === undefined && isSame(age, turn));
+  }
+
+  /** Wakes a turn that has just been blocked, if the `resolve` of that intent has arrived during its ballot. */
+  noteResolves(blocked: QueuedCommand, queue: Iterable<QueuedCommand>): void {
+    if (!isTurn(this.#placeOf(blocked))) return;
+    for (const one of queue)
+      if (stepOf(one.submission.command)?.kind === 'resolve') this.noteArrival(one);
   }
 
   /** Gives places to the new commands that take locks, and works out who sleeps. */
@@ -233,10 +263,10 @@ export class Line {
   /** While this node was paused, a turn may have been served elsewhere. It would now reserve its keys for nobody. */
   #dropOldTurns(): void {
     const { pauses, end } = this.#parts;
-    for (const { waiting, intend } of this.#places.values())
-      if (intend && intend.decider === undefined && pauses.longestSince(waiting.readMs) > 0)
+    for (const place of this.#places.values())
+      if (isTurn(place) && pauses.longestSince(place.waiting.readMs) > 0)
         end(
-          waiting,
+          place.waiting,
           new KvError('KV_NOT_READY', 'the node was paused while the call waited; retry'),
         );
   }
@@ -290,9 +320,9 @@ export class Line {
     return found;
   }
 
-  #free(isGone: (blocker: Intent) => boolean, error?: KvError): void {
+  #free(isGone: (blocker: Intent, place: Place) => boolean, error?: KvError): void {
     for (const place of this.#places.values()) {
-      if (place.blocker === undefined || !isGone(place.blocker)) continue;
+      if (place.blocker === undefined || !isGone(place.blocker, place)) continue;
       place.blocker = undefined;
       this.#isStale = true;
       if (error !== undefined) this.#parts.end(place.waiting, error);
@@ -301,14 +331,8 @@ export class Line {
   }
 }
 
-/** Puts the commands that take locks at the end of a batch, oldest first. The others may have just freed a key. */
-export function inLineOrder(batch: readonly QueuedCommand[]): readonly QueuedCommand[] {
-  return batch.toSorted((a, b) => {
-    const first = intendOf(a);
-    const second = intendOf(b);
-    if (first !== undefined && second !== undefined) return compareAttempts(first, second);
-    return Number(first !== undefined) - Number(second !== undefined);
-  });
+export function isForget({ submission }: QueuedCommand): boolean {
+  return stepOf(submission.command)?.kind === 'forget';
 }
 
 /** A command that holds locks elsewhere aborts a younger holder. So does a turn that reads its keys again. */
@@ -317,6 +341,10 @@ function wounds({ submission: { command } }: QueuedCommand, intent: Intent): boo
   const step = stepOf(command);
   const mayWound = step?.kind === 'decide' || (step?.kind === 'intend' && step.mayWound);
   return mayWound && compareAttempts(step, intent) < 0;
+}
+
+function isTurn({ intend }: Place): boolean {
+  return intend !== undefined && intend.decider === undefined;
 }
 
 /** A call with a turn has stood in line already. */

@@ -67,6 +67,13 @@ export class LockTableDraft {
     return this.#locks.conflictOf(locks, ({ decider }) => decider !== undefined)?.holder;
   }
 
+  /** Like `blockerOf`, but without the intents that this batch has resolved. */
+  unresolvedBlockerOf(locks: readonly Lock[]): Intent | undefined {
+    const counts = (one: Intent): boolean =>
+      one.decider !== undefined && this.#intents.includes(one);
+    return this.#locks.conflictOf(locks, counts)?.holder;
+  }
+
   /** Returns a reservation of another turn that conflicts with these locks. */
   reservationOf(locks: readonly Lock[], turn: Version | undefined): Intent | undefined {
     const counts = (one: Intent): boolean =>

@@ -86,6 +86,8 @@ export class Resolver {
           key: place.partition,
         });
       const aborts = waiting === 'older' || this.#isOverdue(intent, startMs);
+      // Nobody can finish a reservation for its holder, and this node's replica usually sees it end.
+      if (intent.decider === undefined && !aborts && delayMs < maxMs) continue;
       const isGone = await this.#end(place, intent, aborts).catch(expected);
       if (isGone === true) return true;
       if (isGone === false || !this.#isOverdue(intent, startMs)) continue;

@@ -57,6 +57,8 @@ class SnapshotRead {
   readonly #request: SnapshotRequest;
   #participants: readonly Participant[] = [];
   readonly #read = new Map<Participant, PartitionSnapshot>();
+  /** A partition that was read after all others. Its instant is that of the snapshot, so it needs no second pass. */
+  #last: Participant | undefined;
   #bytes = 0;
 
   constructor(parts: SnapshotReadParts, task: CallTask, request: SnapshotRequest) {
@@ -96,8 +98,14 @@ class SnapshotRead {
     this.#read.clear();
     this.#bytes = 0;
     const onRead = this.#note.bind(this);
+    this.#last = undefined;
     if (turn !== undefined && turn.holdMs > 0)
-      await takeTurn(this.#parts, this.#task, { turn, participants, keysOnly, onRead });
+      this.#last = await takeTurn(this.#parts, this.#task, {
+        turn,
+        participants,
+        keysOnly,
+        onRead,
+      });
     else
       await eachPartition(participants, async (participant) => {
         onRead(participant, await read(participant.reads, keysOnly));
@@ -109,7 +117,7 @@ class SnapshotRead {
   async isUnchanged(): Promise<boolean> {
     let changes = 0;
     await eachPartition(this.#participants, async (participant) => {
-      if (changes > 0) return;
+      if (changes > 0 || participant === this.#last) return;
       const { entries } = await this.#parts.read(participant.reads, true);
       const isEqual = ({ found, version }: KeyState, at: number): boolean =>
         found === entries[at]!.found && isSame(version, entries[at]!.version);

@@ -139,7 +139,7 @@ export class StepDraft {
     // Older nodes rely on one holder for each key.
     const wanted = draft.has('sharedLocks') ? locks : exclusive(locks);
     // A value is pending only while an intent writes it, so until then a stale commit can be told.
-    const writer = lockTable.blockerOf(part.isOptimistic === true ? onlyTests(locks) : wanted);
+    const writer = this.#blockerOf(step, part.isOptimistic === true ? onlyTests(locks) : wanted);
     if (writer !== undefined) return { kind: 'blocked', by: writer };
     const refusal =
       (part.call && draft.refuseTooOld(part.call.firstVersion)) ??
@@ -149,7 +149,7 @@ export class StepDraft {
     const { report, writes } = evaluate({ draft, part });
     const needsKeys = !isStale(part, report);
     const by = needsKeys
-      ? (lockTable.blockerOf(wanted) ?? this.#reservationOf(wanted, part) ?? behind)
+      ? (this.#blockerOf(step, wanted) ?? this.#reservationOf(wanted, part) ?? behind)
       : undefined;
     if (by !== undefined) return { kind: 'blocked', by };
     // Any other refusal holds its keys too, so that it is still true when the decider reports it.
@@ -289,6 +289,15 @@ export class StepDraft {
       );
     lockTable.endTurn(part.turn);
     return stepped({ kind: 'ended', receipt, outcome, snapshot: this.#snapshotOf(part), acks: [] });
+  }
+
+  /** A reservation replaces no record, so it may follow a `resolve` in one batch. But that batch judges no new expiry. */
+  #blockerOf({ decider, part }: StepOf<'intend'>, locks: readonly Lock[]): Intent | undefined {
+    const draft = this.#draft;
+    const isLasting = (key: Uint8Array): boolean => draft.recordOf(key)?.expiresAtMs === undefined;
+    return decider === undefined && part.reads.every(isLasting)
+      ? draft.lockTable.unresolvedBlockerOf(locks)
+      : draft.lockTable.blockerOf(locks);
   }
 
   /**

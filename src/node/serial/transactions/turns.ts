@@ -23,13 +23,14 @@ interface TurnQuery extends Pick<SnapshotRequest, 'keysOnly'> {
  * Reserves and reads the keys of a turn. Like a commit, it takes its quiet partitions first, then the busiest,
  * and then the rest. So rivals stand in one line, and hold no busy key meanwhile. A key that the turn only tests is reserved too: a plain read
  * could wait for an intent whose call waits for this turn.
+ * @returns the partition that was read after all others, if there is one
  * @throws KvError
  */
 export async function takeTurn(
   { context, step, resolver, transactions }: TurnParts,
   task: CallTask,
   { turn, participants, keysOnly, onRead }: TurnQuery,
-): Promise<void> {
+): Promise<Participant | undefined> {
   const { hlc, router, clock } = context;
   const holder = {
     attempt: hlc.issue('order'),
@@ -66,10 +67,9 @@ export async function takeTurn(
   try {
     await eachPartition(quiet, reserve);
     await reserve(busiest);
-    await eachPartition(
-      participants.filter((one) => !held.has(one)),
-      reserve,
-    );
+    const rest = participants.filter((one) => !held.has(one));
+    await eachPartition(rest, reserve);
+    return rest.length > 1 ? undefined : (rest[0] ?? busiest);
   } catch (error) {
     resolver.giveUp(namespace, holder.attempt, [...held]);
     throw error;
