@@ -1,8 +1,9 @@
 import { LIMITS } from '../limits.js';
+import { LOGICAL_MAX } from '../version/hlc.js';
 import type { Version } from '../version/version.js';
 
-/** Marks the name of a turn whose time is a node's. Any other name has the counter 0, and a client's time. */
-const KEPT = 1;
+/** Marks the name of a turn whose time is a node's. Any other name may have a client's time. */
+const KEPT = LOGICAL_MAX;
 
 /** Returns the name of the turns that follow a lost one, which a node granted at `grantedMs`. */
 export function nameAfterLoss(name: Version, grantedMs: number): Version {

@@ -332,7 +332,8 @@ export interface SnapshotQuery {
   /**
    * Waits for a turn on the keys. Other writers then wait for up to `hold_ms`, at most 1 s. It is a
    * version that is unique to the caller, and only names the turn. With `hold_ms` 0, it
-   * reserves nothing, and requests with the same turn and keys may share one result.
+   * reserves nothing, and requests with the same turn and keys may share one result. A caller that
+   * has lost a turn keeps its place with a version that has that snapshot's `now_ms` and the counter 65535.
    */
   readonly turn?: Uint8Array | undefined;
   readonly holdMs?:
