@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import { Acceptor } from '../../../src/node/serial/paxos/acceptor.js';
 import { CutBarrier } from '../../../src/node/serial/cut-barrier.js';
@@ -10,6 +10,7 @@ import { SERIAL_LIMITS } from '../../../src/node/serial/serial-limits.js';
 import { StepDraft } from '../../../src/node/serial/transactions/step-draft.js';
 import { TransactionCoordinator } from '../../../src/node/serial/transactions/transaction-coordinator.js';
 import { LogReader } from '../../../src/restore/log-reader.js';
+import { Restores } from '../../../src/sim/bank/restores.js';
 import { auditProblems } from '../../../src/sim/bank/check-books.js';
 import type { Cell, Change, SerialIntent } from '../../../src/sim/serial/check-serial.js';
 import { BackupDir, nowOf } from '../../support/restore/backup-dir.js';
@@ -295,10 +296,21 @@ it.each(BUGS)('the checker catches it when %s', async (...[, story, plant, compl
   expect(await story().finally(takeOut)).toMatch(complaint);
 });
 
+/** A short run has only one or two backups, and few of those meet a transaction in flight. */
+const manyBackups = inMethod(Restores.prototype, 'start', (right) => {
+  const begun = new WeakSet<Restores>();
+  return function (this: Restores) {
+    const series = begun.has(this) ? 1 : 6;
+    begun.add(this);
+    for (let i = 0; i < series; i++) right.call(this);
+  };
+});
+
 it.each([
   ['an abort is not stored', unstoredAbort, 'books-differ'],
   ['a backup does not wait for the transactions before its cut', noBarrier, 'books-differ'],
 ] as const)('the bank workload catches it when %s', async (_, plant, rule) => {
+  if (plant === noBarrier) onTestFinished(manyBackups());
   await expectCaught({
     mode: 'bank',
     nodes: 3,
