@@ -54,7 +54,7 @@ export const COMMIT_SHARE = 0.1;
  * - A **conflict** is a failed condition that wrote nothing. After any other error, a second run could apply too.
  * - After a conflict, a run that may write reads with a **turn**. The nodes' line orders the callers, so they never pause.
  * - The first turn reserves only the keys that were written or have conflicted. If that does not help, the next reserves all.
- * - A caller that has lost a turn keeps its age, so it goes to the front of the line, and others do not take its keys again.
+ * - A caller that has lost a turn keeps its age. It goes ahead of younger calls, which can no longer take its keys.
  * - A run that does not commit gives its turn back.
  * - A caller waits for its turn only until the time for the commit begins, and then gets KV_CONTENDED.
  */

@@ -72,7 +72,7 @@ export const SERIAL_LIMITS = {
   resolvedAttempts: 4_096,
   /** The period and the number of partitions whose uses are counted, the uses that make one busy, and the factor by which alike counts differ. */
   uses: { periodMs: 5_000, partitions: 4_096, busy: 5, alike: 1.5 },
-  /** This many steps `forget` are worth a ballot of their own. */
+  /** The number of waiting `forget` steps that get a ballot of their own. */
   waitingForgets: 8,
   /** The intents ahead in a line that make a partition busy. */
   busyDepth: 3,

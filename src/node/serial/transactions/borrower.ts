@@ -22,7 +22,7 @@ interface Call extends BorrowingCall {
   readonly lenders: readonly string[];
   /** Runs while the call is not with the proposer. */
   readonly timer: OperationTimer;
-  /** Set while the decider's line keeps its place. */
+  /** The last place that the decider's line has kept for it. To leave it twice is harmless. */
   place?: { readonly leave: () => void; readonly untilMs: number } | undefined;
 }
 
