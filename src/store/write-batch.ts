@@ -6,7 +6,7 @@ import type { RecordHead, StoredRecord } from '../core/version/record.js';
 import { compareVersions } from '../core/version/version.js';
 import type { BatchOperation, RecordRemoval, SeenEntry, ValueHead } from '../env/storage.js';
 import { assert } from '../stdx/assert.js';
-import { byteText } from '../stdx/byte-text.js';
+import { ByteMap } from '../stdx/byte-map.js';
 import { mapped } from '../stdx/filled.js';
 import type { KeptRecords } from './kept/kept-records.js';
 import { isRecordKey } from './log/record-keys.js';
@@ -76,7 +76,7 @@ const NONE_WAITING: Slot['waiting'] = [];
  * each sees the result of the previous one.
  */
 export class WriteBatch implements BatchLoad {
-  readonly #slots = new Map<string, Slot>();
+  readonly #slots = new ByteMap<Slot>();
   readonly #decided: { readonly pending: PendingMutation; readonly outcome: ApplyOutcome }[] = [];
   readonly #rules: BatchRules;
   readonly #system: BatchOperation[] = [];
@@ -148,12 +148,11 @@ export class WriteBatch implements BatchLoad {
     before: WriteBatch | undefined,
     isCold = false,
   ): void {
-    const text = byteText(pending.dataKey);
-    let slot = this.#slots.get(text);
+    const { dataKey } = pending;
+    let slot = this.#slots.get(dataKey);
     if (slot === undefined) {
-      const earlier = before === undefined ? undefined : before.#slots.get(text);
+      const earlier = before === undefined ? undefined : before.#slots.get(dataKey);
       const held = earlier === undefined ? this.#knownCopy(pending) : earlier.held;
-      const { dataKey } = pending;
       slot = {
         dataKey,
         before: held,
@@ -165,7 +164,7 @@ export class WriteBatch implements BatchLoad {
         needsValue: false,
         waiting: NONE_WAITING,
       };
-      this.#slots.set(text, slot);
+      this.#slots.set(dataKey, slot);
       if (held === 'unread') this.#unread.push(slot);
     }
     slot.isCold &&= isCold;

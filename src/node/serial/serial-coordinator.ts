@@ -16,9 +16,9 @@ import type { PartitionAddress } from '../../core/serial/state-format.js';
 import type { PartitionSnapshot } from '../../core/snapshot.js';
 import type { StoredRecord } from '../../core/version/record.js';
 import { assert } from '../../stdx/assert.js';
+import { ByteMap } from '../../stdx/byte-map.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { equalBytes, utf8Encode } from '../../stdx/bytes.js';
-import { ChurnMap } from '../../stdx/churn-map.js';
 import type { ReplicaPlan } from '../routing/replica-plan.js';
 import { hasFeature } from '../routing/operation-context.js';
 import type { CompletedCommand, Submission } from './paxos/batch.js';
@@ -72,7 +72,7 @@ interface Job extends Caller {
 /** Coordinates the operations of serial namespaces, with one proposer per busy partition. */
 export class SerialCoordinator {
   readonly #parts: ProposerParts;
-  readonly #proposers = new ChurnMap<string, Proposer>();
+  readonly #proposers = new ByteMap<Proposer>();
   readonly #resolver: Resolver;
   readonly #transactions: TransactionCoordinator;
   readonly #snapshots = new CallCopies<PartitionSnapshot>();
@@ -355,7 +355,7 @@ export class SerialCoordinator {
 
   /** Lets the commands that wait for an intent go on as soon as this node's replica sees it end. */
   noteLockTable({ address, lastLockTable }: Register): void {
-    this.#proposers.get(nameOf(address))?.noteLockTable(lastLockTable);
+    this.#proposers.get(address.partition, address.namespace)?.noteLockTable(lastLockTable);
   }
 
   /** Ends the intents that a partition has now. @throws KvError */
@@ -374,7 +374,7 @@ export class SerialCoordinator {
 
   /** Returns the keys for which commands wait in this node's lines. */
   contention(): readonly { namespace: number; key: Uint8Array; waiters: number }[] {
-    return [...this.#proposers.entries()].flatMap(([, proposer]) =>
+    return [...this.#proposers.values()].flatMap((proposer) =>
       [...Map.groupBy(proposer.awaitedKeys(), byteText).values()].map((keys) => ({
         namespace: proposer.namespace,
         key: keys[0]!,
@@ -450,7 +450,7 @@ export class SerialCoordinator {
 
   /** Fails the operations in progress. Abort `stopping` first. */
   close(): void {
-    for (const [, proposer] of this.#proposers.entries()) proposer.abort(stopped());
+    for (const proposer of this.#proposers.values()) proposer.abort(stopped());
   }
 
   #submit(address: PartitionAddress, ...submissions: readonly Submission[]): void {
@@ -458,14 +458,14 @@ export class SerialCoordinator {
       for (const { done } of submissions) done(stopped());
       return;
     }
-    const name = nameOf(address);
-    const running = this.#proposers.get(name);
+    const { namespace, partition } = address;
+    const running = this.#proposers.get(partition, namespace);
     const proposer = running ?? new Proposer(this.#parts, address, this.#resolver);
     for (const submission of submissions) proposer.add(submission);
     if (running !== undefined) return;
-    this.#proposers.set(name, proposer);
+    this.#proposers.set(partition, proposer, namespace);
     void proposer.run(() => {
-      this.#proposers.delete(name);
+      this.#proposers.delete(partition, namespace);
     });
   }
 }

@@ -2,7 +2,7 @@ import { isOpenKey } from '../../core/serial/state-format.js';
 import type { BatchOperation, SeenEntry, Storage } from '../../env/storage.js';
 import { StoreDamage } from '../../env/store-damage.js';
 import { cacheHash } from '../../stdx/byte-cache.js';
-import { byteText } from '../../stdx/byte-text.js';
+import { ByteMap } from '../../stdx/byte-map.js';
 import { readU32be } from '../../stdx/bytes.js';
 import type { BackgroundWrite, Move } from './collector/evacuation.js';
 import type { FrameOperation } from './frame.js';
@@ -47,7 +47,7 @@ export class Locator {
   readonly records: (LocatedKey | undefined)[] = [];
   readonly #parts: LocatorParts;
   readonly #segment: number;
-  readonly #located = new Map<string, LocatedKey>();
+  readonly #located = new ByteMap<LocatedKey>();
   #unknown: LocatedKey[] = [];
 
   /** @param segment the segment that gets the frame */
@@ -80,13 +80,13 @@ export class Locator {
     const { key, value, original, within } = put;
     if (within === undefined || original !== undefined || value.length < INLINE_BYTES) return put;
     const { places, proposals } = this.#parts;
-    const { place, frames = 0 } = proposals.held(byteText(within.key)) ?? {};
+    const { place, frames = 0 } = proposals.held(within.key) ?? {};
     const isThere =
       typeof place === 'object' &&
       place.segment === this.#segment &&
       place.head !== undefined &&
       readU32be(place.head, HEAD_BYTES - 4) === within.checksum;
-    if (!isThere || !places.isUnchanged(key, frames) || this.#located.has(byteText(key)))
+    if (!isThere || !places.isUnchanged(key, frames) || this.#located.get(key) !== undefined)
       return put;
     return { kind: 'put', key, value, sharedAt: place.position + within.offset };
   }
@@ -144,8 +144,8 @@ export class Locator {
       proposals,
       places: { frames },
     } = this.#parts;
-    for (const [name, { entry, place, isProposal }] of this.#located)
-      if (entry !== undefined && !(isProposal && proposals.take(name, entry, { place, frames })))
+    for (const { entry, place, isProposal } of this.#located.values())
+      if (entry !== undefined && !(isProposal && proposals.take(entry, { place, frames })))
         entries.push(entry);
   }
 
@@ -160,20 +160,19 @@ export class Locator {
 
   /** `stated` is the location that the caller vouches for. */
   #find(key: Uint8Array, stated: KnownPlace | undefined): LocatedKey {
-    const name = byteText(key);
-    const earlier = this.#located.get(name);
+    const earlier = this.#located.get(key);
     if (earlier !== undefined) return earlier;
     const { places, proposals } = this.#parts;
     const hash = cacheHash(key);
     const isProposal = isOpenKey(key);
     let known: KnownPlace | undefined;
-    if (isProposal) known = proposals.placeOf(name);
+    if (isProposal) known = proposals.placeOf(key);
     else if (stated !== 'none') known = places.locate(key, hash);
     const isCold = isProposal || (known === undefined && stated !== undefined);
     known ??= isProposal ? undefined : stated;
     const record = { key, hash, isProposal, isCold, place: known ?? 'none', entry: undefined };
     if (known === undefined) this.#unknown.push(record);
-    this.#located.set(name, record);
+    this.#located.set(key, record);
     return record;
   }
 
@@ -197,7 +196,7 @@ export function knownPlace(
   { places, proposals }: LocatorParts,
   key: Uint8Array,
 ): KnownPlace | undefined {
-  return isOpenKey(key) ? proposals.placeOf(byteText(key)) : places.locate(key, cacheHash(key));
+  return isOpenKey(key) ? proposals.placeOf(key) : places.locate(key, cacheHash(key));
 }
 
 /** Returns the location that an index entry points to. */

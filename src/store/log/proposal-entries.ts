@@ -1,8 +1,7 @@
 import { isOpenKey, OPEN_KEYS } from '../../core/serial/state-format.js';
 import type { BatchOperation, KeyRange, Storage, StorageEntry } from '../../env/storage.js';
-import { byteText } from '../../stdx/byte-text.js';
+import { ByteMap } from '../../stdx/byte-map.js';
 import { compareBytes } from '../../stdx/bytes.js';
-import { ChurnMap } from '../../stdx/churn-map.js';
 import type { Eventually } from '../../stdx/eventually.js';
 import type { KnownPlace } from './place-cache.js';
 
@@ -28,9 +27,9 @@ interface HeldEntry extends LoggedProposal {
  */
 export class ProposalEntries {
   readonly #index: Storage;
-  readonly #held = new ChurnMap<string, HeldEntry>();
+  readonly #held = new ByteMap<HeldEntry>();
   /** The proposal keys in the index. Undefined until they are loaded. */
-  #stored: Set<string> | undefined;
+  #stored: ByteMap<true> | undefined;
 
   constructor(index: Storage) {
     this.#index = index;
@@ -46,55 +45,54 @@ export class ProposalEntries {
 
   /** Call it between frames, before the first `take`. */
   async load(): Promise<void> {
-    const stored = new Set<string>();
-    for await (const { key } of this.#index.iterate(OPEN_KEYS)) stored.add(byteText(key));
+    const stored = new ByteMap<true>();
+    for await (const { key } of this.#index.iterate(OPEN_KEYS))
+      stored.set(new Uint8Array(key), true);
     this.#stored = stored;
   }
 
-  /** Returns the location under a key's `byteText`, or undefined if only the index knows it. */
-  placeOf(name: string): KnownPlace | undefined {
-    return this.#held.get(name)?.place ?? (this.#stored?.has(name) === false ? 'none' : undefined);
+  /** Returns a proposal's location, or undefined if only the index knows it. */
+  placeOf(key: Uint8Array): KnownPlace | undefined {
+    return this.#held.get(key)?.place ?? (this.#mayBeStored(key) ? undefined : 'none');
   }
 
-  /** Returns a proposal by its key's `byteText`, unless it has been written to the index. */
-  held(name: string): LoggedProposal | undefined {
-    return this.#held.get(name);
+  /** Returns a proposal, unless it has been written to the index. */
+  held(key: Uint8Array): LoggedProposal | undefined {
+    return this.#held.get(key);
   }
 
   /** Applies a durable change in memory. Returns false if the index must apply it instead. */
-  take(name: string, entry: BatchOperation, { place, frames }: LoggedProposal): boolean {
-    if (this.#stored?.has(name) !== false) {
-      if (entry.type === 'del') this.#stored?.delete(name);
+  take(entry: BatchOperation, { place, frames }: LoggedProposal): boolean {
+    const { key } = entry;
+    if (this.#mayBeStored(key)) {
+      if (entry.type === 'del') this.#stored?.delete(key);
       return false;
     }
-    if (entry.type === 'del') this.#held.delete(name);
-    else this.#held.set(name, { entry, place, frames });
+    if (entry.type === 'del') this.#held.delete(key);
+    else this.#held.set(key, { entry, place, frames });
     return true;
   }
 
   /** Writes all held entries to the index. Call it between frames. */
   async spill(): Promise<void> {
     if (this.#held.size === 0) return;
-    const held = this.#held.entries();
-    await this.#index.write(
-      held.map(([, { entry }]) => entry),
-      { sync: false },
-    );
-    for (const [name] of held) {
-      this.#stored?.add(name);
-      this.#held.delete(name);
+    const entries = Array.from(this.#held.values(), ({ entry }) => entry);
+    await this.#index.write(entries, { sync: false });
+    for (const { key } of entries) {
+      this.#stored?.set(new Uint8Array(key), true);
+      this.#held.delete(key);
     }
   }
 
   get(key: Uint8Array): Eventually<Uint8Array | undefined> {
-    const held = isOpenKey(key) ? this.#held.get(byteText(key)) : undefined;
+    const held = isOpenKey(key) ? this.#held.get(key) : undefined;
     return held?.entry.value ?? this.#index.get(key);
   }
 
   getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]> {
     const reading = this.#index.getMany(keys);
     if (this.#held.size === 0 || !keys.some(isOpenKey)) return reading;
-    const held = keys.map((key) => this.#held.get(byteText(key))?.entry.value);
+    const held = keys.map((key) => this.#held.get(key)?.entry.value);
     return reading.then((stored) => stored.map((value, at) => held[at] ?? value));
   }
 
@@ -103,10 +101,14 @@ export class ProposalEntries {
     const stored = this.#index.iterate(range);
     const held: StorageEntry[] = [];
     if (compareBytes(range.gte, OPEN_KEYS.lt) < 0 && compareBytes(OPEN_KEYS.gte, range.lt) < 0)
-      for (const [, { entry }] of this.#held.entries())
+      for (const { entry } of this.#held.values())
         if (compareBytes(entry.key, range.gte) >= 0 && compareBytes(entry.key, range.lt) < 0)
           held.push(entry);
     return held.length === 0 ? stored : mergeEntries(stored, held, range);
+  }
+
+  #mayBeStored(key: Uint8Array): boolean {
+    return this.#stored === undefined || this.#stored.get(key) === true;
   }
 }
 

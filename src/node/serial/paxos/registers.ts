@@ -9,6 +9,7 @@ import {
 } from '../../../core/serial/serial-messages.js';
 import type { PartitionAddress } from '../../../core/serial/state-format.js';
 import type { Version } from '../../../core/version/version.js';
+import { ByteMap } from '../../../stdx/byte-map.js';
 import { byteText } from '../../../stdx/byte-text.js';
 import { ChurnMap } from '../../../stdx/churn-map.js';
 import type { DecidedRecord } from '../../../store/api/access.js';
@@ -31,7 +32,6 @@ function chargeOf(lockTable: Uint8Array | undefined): number {
 
 /** The Paxos state of one partition on a replica. Its mutex keeps a request from overtaking an unsynced accept. */
 export class Register implements AcceptorState {
-  readonly name: string;
   readonly address: PartitionAddress;
   promised: Version;
   /** The last promised ballot that only deletes or shrinks values, and so may use the disk reserve. */
@@ -55,8 +55,7 @@ export class Register implements AcceptorState {
   #isBusy = false;
   #waiting: (() => void)[] | undefined;
 
-  constructor(name: string, address: PartitionAddress, promised: Version) {
-    this.name = name;
+  constructor(address: PartitionAddress, promised: Version) {
     this.address = address;
     this.promised = promised;
   }
@@ -116,7 +115,7 @@ export class Register implements AcceptorState {
 
 /** A replica's registers: all that are busy, unsettled or have a lock table, and a cache of the others. */
 export class Registers {
-  readonly #registers = new ChurnMap<string, Register>();
+  readonly #registers = new ByteMap<Register>();
   readonly #unsettled = new ChurnMap<Register, number>();
   /**
    * The highest promise that an evicted register held only in memory. Every new register starts with it, so
@@ -164,23 +163,21 @@ export class Registers {
   }
 
   find(address: Omit<PartitionAddress, 'token'>): Register | undefined {
-    return this.#registers.get(nameOf(address));
+    return this.#registers.get(address.partition, address.namespace);
   }
 
   /** Returns a partition's register. Take its mutex before the next await, or it may be evicted. */
   of(address: PartitionAddress): Register {
-    const name = nameOf(address);
-    let register = this.#registers.get(name);
+    let register = this.find(address);
     if (register !== undefined) return register;
     if (this.#registers.size >= this.#evictAt) this.#evict();
     const { namespace, token, partition } = address;
     // The partition may be a view that keeps a whole frame alive.
     register = new Register(
-      name,
       { namespace, token, partition: new Uint8Array(partition) },
       this.#evicted,
     );
-    this.#registers.set(name, register);
+    this.#registers.set(register.address.partition, register, namespace);
     return register;
   }
 
@@ -215,8 +212,7 @@ export class Registers {
       register.isLoaded &&
       register.kept === undefined &&
       register.promised === register.head?.ballot;
-    if (isSpent && !register.isDropped && this.#isIdle(register))
-      this.#registers.delete(register.name);
+    if (isSpent && !register.isDropped && this.#isIdle(register)) this.#remove(register);
   }
 
   #isIdle(register: Register): boolean {
@@ -232,24 +228,28 @@ export class Registers {
    * be cleared.
    */
   keepOnly(isOwned: (address: PartitionAddress) => boolean): void {
-    for (const [name, register] of this.#registers) {
+    for (const register of this.#registers.values()) {
       if (isOwned(register.address)) continue;
       this.#openBytes -= proposalBytes(register.open?.proposal);
       this.setLockTable(register, undefined);
       this.#unsettled.delete(register);
-      this.#registers.delete(name);
+      this.#remove(register);
       register.isDropped = true;
     }
   }
 
+  #remove({ address }: Register): void {
+    this.#registers.delete(address.partition, address.namespace);
+  }
+
   #evict(): void {
     const atOnce = SERIAL_LIMITS.registers / 16;
-    for (const [name, register] of this.#registers) {
+    for (const register of this.#registers.values()) {
       if (this.#registers.size <= SERIAL_LIMITS.registers - atOnce) break;
       if (!this.#isIdle(register)) continue;
       if (isAbove(register.promised, register.head?.ballot))
         this.#evicted = higherOf(register.promised, this.#evicted);
-      this.#registers.delete(name);
+      this.#remove(register);
     }
     this.#evictAt = this.#registers.size + atOnce;
   }
