@@ -74,3 +74,50 @@ it('a turn reserves its quiet keys before the busiest, and frees them if it fail
   await wait(3 * SERIAL_LIMITS.lateCommitMs);
   expect(total('kv_serial_intents')).toBe(0);
 });
+
+it('a payment that waits long for its new loan holds up turns for only a second', async () => {
+  const { cluster, hooks, send, call, wait, warmUp } = await marketplace();
+  await warmUp();
+  const first = turnOf(1);
+  await call(snapshot(['fees'], { turn: first }));
+  const paid = send(transact([add('fees', 1), add('merchant', 1)]), 'n1', 10_000);
+  await wait(50);
+  const lent = Promise.withResolvers<void>();
+  hooks.intercept = (step, _, run) =>
+    step.kind === 'intend' && step.loanIds !== undefined ? lent.promise.then(run) : undefined;
+  const next = send(snapshot(['fees'], { turn: turnOf(2) }), 'n1', 10_000);
+  await wait(50);
+  await call(transact([add('fees', 10)], [], { turn: first.age }));
+  const startMs = cluster.scheduler.nowMs();
+  expect(await cluster.run(next)).toMatchObject({
+    snapshot: { entries: [{ value: utf8Encode('10') }] },
+  });
+  expect((cluster.scheduler.nowMs() - startMs) / SERIAL_LIMITS.turnMs).toBeCloseTo(1, 0);
+  lent.resolve();
+  expect(await cluster.run(paid)).toMatchObject({ sums: [11n, 1n] });
+});
+
+it('a call does not wait for a younger one that has got its loan with the same age', async () => {
+  const { cluster, hooks, send, wait, warmUp } = await marketplace();
+  await warmUp();
+  const [decided, lent] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  hooks.intercept = ({ kind }, _, run) =>
+    kind === 'decide' ? decided.promise.then(run) : undefined;
+  const old = send(transact([add('{fees}:own', 1), add('merchant', 1)]));
+  await wait(10);
+  let loans = 0;
+  hooks.intercept = (step, _, run) =>
+    step.kind === 'intend' && step.loanIds !== undefined && ++loans === 1
+      ? lent.promise.then(run)
+      : undefined;
+  // The young call gets its loan with the old call's age, and then meets a turn.
+  await cluster.run(send(snapshot(['fees'], { turn: turnOf(1) })));
+  const young = send(transact([add('fees', 1), add('merchant', 1)]));
+  await wait(10);
+  const startMs = cluster.scheduler.nowMs();
+  decided.resolve();
+  expect(await cluster.run(old)).toMatchObject({ sums: [1n, 1n] });
+  expect(cluster.scheduler.nowMs() - startMs).toBeLessThan(SERIAL_LIMITS.turnMs / 2);
+  lent.resolve();
+  expect(await cluster.run(young)).toMatchObject({ sums: [1n, 2n] });
+});

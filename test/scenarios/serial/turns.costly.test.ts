@@ -1,7 +1,8 @@
 import { afterEach, expect, it, vi } from 'vitest';
 import { ContendedPartitions } from '../../../src/node/serial/contended-partitions.js';
 import { Round } from '../../../src/node/serial/paxos/round.js';
-import { utf8Decode } from '../../../src/stdx/bytes.js';
+import { SerialCoordinator } from '../../../src/node/serial/serial-coordinator.js';
+import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 import { LOG_LIMITS } from '../../../src/store/log/log-limits.js';
 import { withLittleUpkeep } from '../../support/cluster/booted-cluster.js';
 import { marketplace, move } from '../../support/serial/busy-keys.js';
@@ -76,4 +77,28 @@ it.each([
   const decisions = countDecisions('b');
   const read = valuesIn(await cluster.run(send(snapshot(['b'], { turn }))));
   expect([read, decisions()]).toEqual([[row.value], row.ballots]);
+});
+
+it('a `forget` that waits beside a sleeper does not hold up a move of its partition', async () => {
+  const { cluster, hooks, send, call, wait } = await transactionCluster();
+  vi.spyOn(Round.prototype, 'mayAmend').mockReturnValue(false);
+  vi.spyOn(ContendedPartitions.prototype, 'has').mockReturnValue(false);
+  const execute = vi.spyOn(SerialCoordinator.prototype, 'execute');
+  const forgotten = Promise.withResolvers<void>();
+  hooks.intercept = ({ kind }, _, run) =>
+    kind === 'forget' ? forgotten.promise.then(run) : undefined;
+  await call(transact([put('a', 'old'), put('b', 'old')]));
+  await call(snapshot(['a'], { turn: { ...turn, holdMs: 1_000 } }));
+  const sleeper = send(transact([put('a', 'new')]));
+  await wait(20);
+  const decisions = countDecisions('a');
+  forgotten.resolve();
+  await wait(20);
+  expect(decisions()).toBe(0);
+  // A carry shares no ballot, so the `forget` before it is a batch of its own.
+  const serial = execute.mock.contexts[0] as SerialCoordinator;
+  const carried = serial.carry(execute.mock.calls[0]![0].id, utf8Encode('a'));
+  const ends = [carried.then(() => 'carried'), sleeper.then(() => 'written')];
+  expect(await cluster.run(Promise.race(ends))).toBe('carried');
+  expect(await cluster.run(sleeper)).toMatchObject({ kind: 'written' });
 });
