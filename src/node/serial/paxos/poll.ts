@@ -151,7 +151,7 @@ export class Poll implements TimedOperation, AttemptProgress, Waiter {
       this.replies[replica] = { reply, atMs, mayHaveApplied: path?.mayHaveApplied };
       this.#pending -= 1;
       const kind = this.replyOf(replica)?.kind;
-      const isRejection = kind === 'rejected' || kind === 'differs';
+      const isRejection = kind === 'rejected' || kind === 'differs' || kind === 'lacks';
       this.#isRejected ||= isRejection;
       const isLastDue = last !== undefined && this.sentAtMs[last] === undefined;
       if (isLastDue && this.#end !== undefined && this.hasVoted(replica)) this.#sendTo(last);

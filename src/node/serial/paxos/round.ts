@@ -301,7 +301,8 @@ export class Round implements BallotVoters {
     deciding: Promise<boolean>,
   ): Promise<void> {
     const vote = voteFor(amendment);
-    const proposal = (await deciding) ? await this.#fetch(vote.version, replica) : undefined;
+    const others = this.order.filter((one) => one !== replica);
+    const proposal = (await deciding) ? await this.#fetch(vote.version, others) : undefined;
     if (proposal === undefined) return;
     const reply = await this.#call(replica, { kind: 'commit', proposal, isNeeded: false, ...vote });
     const { nodeId } = this.voters.plan.replicas[replica]!;
@@ -452,21 +453,22 @@ export class Round implements BallotVoters {
     };
   }
 
-  /** Commits the preceding decision on a replica that missed it, if any voter can supply it. */
+  /** Commits the preceding decision on a replica that missed it, if a voter that has promised can supply it. */
   async #catchUp(replica: number, version: Version): Promise<void> {
     const vote = voteToCatchUp(this.#states, version);
-    const proposal = await (this.#predecessor ??= this.#fetch(vote.version));
+    // Any other voter may be out of reach, and the partition would then stand still until the deadline.
+    const promised = this.order.filter((one) => this.#states[one] !== undefined);
+    const proposal = await (this.#predecessor ??= this.#fetch(vote.version, promised));
     if (proposal === undefined) return;
     await this.#call(replica, { kind: 'commit', proposal, isNeeded: true, ...vote });
   }
 
-  async #fetch(version: Version, lacking?: number): Promise<Proposal | undefined> {
+  async #fetch(version: Version, sources = this.order): Promise<Proposal | undefined> {
     const open = openWith(this.#states, version);
     if (open !== undefined) return open.proposal;
     const holds = (replica: number): number =>
       Number(isSame(this.#states[replica]?.head?.version, version));
-    for (const replica of this.order.toSorted((a, b) => holds(b) - holds(a))) {
-      if (replica === lacking) continue;
+    for (const replica of sources.toSorted((a, b) => holds(b) - holds(a))) {
       const reply = await this.#call(replica, { kind: 'fetch', version });
       if (reply.kind === 'serial' && reply.body.kind === 'decision') return reply.body.proposal;
     }
