@@ -65,8 +65,8 @@ const MAX_PENDING_READS = 500;
 export class ReplicaRouter {
   readonly monitor: ReplicaMonitor;
   readonly #parts: ReplicaRouterParts;
-  /** The nodes that owe the reply to a probe. */
-  readonly #probed = new Set<NodeId>();
+  /** Since when nodes have owed the reply to a probe, and when the last one failed, unless it is open. */
+  readonly #probed = new Map<NodeId, { readonly sinceMs: number; readonly failedMs?: number }>();
 
   constructor(parts: ReplicaRouterParts) {
     this.#parts = parts;
@@ -176,17 +176,25 @@ export class ReplicaRouter {
 
   /**
    * Sends a peer a cheap read, one at a time. Only an open request shows that a node is silent, and only
-   * one that waits for no sync shows that it is not.
+   * one that waits for no sync shows that it is not. Returns for how long its probes have had no reply.
    */
-  probe(nodeId: NodeId, place: { readonly namespace: number; readonly key: Uint8Array }): void {
-    if (nodeId === this.ownId || this.#probed.has(nodeId)) return;
-    const { metadata, hlc } = this.#parts;
+  probe(nodeId: NodeId, place: { readonly namespace: number; readonly key: Uint8Array }): number {
+    const { metadata, hlc, clock } = this.#parts;
+    if (nodeId === this.ownId) return 0;
+    const nowMs = clock.monotonicMs();
+    const last = this.#probed.get(nodeId);
+    const isRecent = last !== undefined && nowMs - (last.failedMs ?? nowMs) < LIMITS.requestMs;
+    const sinceMs = isRecent ? last.sinceMs : nowMs;
+    if (isRecent && last.failedMs === undefined) return nowMs - sinceMs;
     const epoch = metadata.current()?.metadata.epoch ?? 0;
     const request = { kind: 'read', epoch, mode: 'digest', stamp: hlc.read(), ...place } as const;
-    this.#probed.add(nodeId);
-    this.send(nodeId, { request, remainingMs: LIMITS.requestMs }, () =>
-      this.#probed.delete(nodeId),
-    );
+    this.#probed.set(nodeId, { sinceMs });
+    this.send(nodeId, { request, remainingMs: LIMITS.requestMs }, (reply) => {
+      if (reply.kind === 'failed' && reply.code === 'timeout')
+        this.#probed.set(nodeId, { sinceMs, failedMs: clock.monotonicMs() });
+      else this.#probed.delete(nodeId);
+    });
+    return nowMs - sinceMs;
   }
 
   /**

@@ -95,7 +95,7 @@ export function ownerOf(
       (nodeId === router.ownId
         ? !avoidsSelf
         : !maintenance.includes(nodeId) &&
-          !failedOwners.has(nodeId) &&
+          !failedOwners.has(nodeId, address) &&
           router.livenessOf(nodeId).state === 'up' &&
           (router.silentAtMs(nodeId) > clock.monotonicMs() || needs(nodeId))),
   )?.nodeId;
@@ -169,7 +169,7 @@ export function hedgeForward<T>(
 
 /** Sends a step to an owner of its partition. Calls `done` exactly once, by the deadline. */
 export function forwardStep(
-  { context: { router, metadata, clock, hlc }, counters }: ProposerParts,
+  { context: { router, metadata, clock, hlc }, counters, failedOwners }: ProposerParts,
   task: {
     readonly nodeId: NodeId;
     readonly address: PartitionAddress;
@@ -185,6 +185,8 @@ export function forwardStep(
   counters.forwarded.inc();
   router.send(nodeId, { request, remainingMs: deadlineMs - clock.monotonicMs() }, (reply) => {
     if (reply.kind === 'serial') hlc.observe(reply.stamp);
+    if (reply.kind === 'failed' && reply.code === 'KV_NOT_READY')
+      failedOwners.noteRefusal(nodeId, address);
     if (reply.kind === 'serial' && reply.body.kind === 'stepped') done(reply.body.result);
     else if (reply.kind === 'failed' && reply.code === 'KV_CONTENDED')
       // Only a line's refusal comes before the deadline.
@@ -211,7 +213,7 @@ function forwardFailure(name: string, reply: DataReply, writes: boolean): KvErro
 
 /** Sends a request to its coordinator. Calls `done` exactly once, by the deadline. */
 export function forward(
-  { context: { router, metadata, clock }, counters }: ProposerParts,
+  { context: { router, metadata, clock }, counters, failedOwners }: ProposerParts,
   {
     nodeId,
     request,
@@ -231,7 +233,10 @@ export function forward(
   const remainingMs = deadlineMs - clock.monotonicMs();
   router.send(nodeId, { request: message, remainingMs }, (reply) => {
     if (reply.kind === 'serial' && reply.body.kind === 'result') {
-      done(reply.body.result);
+      const { result } = reply.body;
+      if (result instanceof KvError && result.code === 'KV_NOT_READY')
+        failedOwners.noteRefusal(nodeId, address);
+      done(result);
       return;
     }
     const name = router.nameOf(nodeId);

@@ -31,7 +31,12 @@ import { forward, forwardingOf, hedgeForward, isFailure, type ForwardRoute } fro
 import { nameOf, type Register } from './paxos/registers.js';
 import { Proposer } from './paxos/proposer.js';
 import { withClaim } from './receipts/repeats.js';
-import { missingQuorumOf, unlessFrozen } from './transactions/quorum-checks.js';
+import {
+  cutOffFrom,
+  missingQuorumOf,
+  unlessCutOff,
+  unlessFrozen,
+} from './transactions/quorum-checks.js';
 import { Resolver, type RunStep } from './transactions/resolver.js';
 import { failAsRead, withOutcome } from './paxos/round-failure.js';
 import type { ProposerParts } from './paxos/round.js';
@@ -89,7 +94,10 @@ export class SerialCoordinator {
         borrowerOf(address).add(step, submission);
       else this.#submit(address, submission);
     });
-    this.step = (task, step) => unlessFrozen(parts.context, task, steps.run(task, step));
+    this.step = (task, step) =>
+      task.isForwarded === true
+        ? unlessCutOff(parts.context, task, () => steps.run(task, step))
+        : unlessFrozen(parts.context, task, steps.run(task, step));
     this.#resolver = new Resolver(parts, this.step);
     const { context, contended, counters } = parts;
     const shared = { context, step: this.step, resolver: this.#resolver };
@@ -171,6 +179,8 @@ export class SerialCoordinator {
     { request, isForwarded = false }: SerialOperation,
   ): ForwardRoute | KvError | undefined {
     try {
+      const cutOff = isForwarded ? cutOffFrom(this.#parts.context, address) : undefined;
+      if (cutOff !== undefined) return cutOff;
       // Passing on a forwarded request could make it circle.
       const avoidsSelf = !isForwarded && this.#parts.hlc.isCeilingLate();
       return forwardingOf(this.#parts, namespace, { address, request, avoidsSelf });
@@ -209,9 +219,11 @@ export class SerialCoordinator {
         return;
       }
       // This node may succeed where that owner failed, for example because of its clock.
-      this.#parts.contended.delete(address);
+      const isPassedOver = this.#parts.failedOwners.has(nodeId, address);
+      if (!isPassedOver) this.#parts.contended.delete(address);
       const mayApply = result.outcome === 'unknown';
       if (mayApply && deadlineMs - clock.monotonicMs() < LAST_ATTEMPT_MS) done(result);
+      else if (isPassedOver) this.execute(namespace, operation, afterAttempt(mayApply, done));
       else this.#coordinate(address, operation, { done: afterAttempt(mayApply, done) });
     });
   }

@@ -62,6 +62,8 @@ export const SERIAL_LIMITS = {
   abortMs: 500,
   /** How often a call checks on a partition that it waits for, and the silence after which it gives up. */
   frozen: { pollMs: 250, silentMs: 1_500 },
+  /** The same for a step that another node has forwarded, and can then run itself. */
+  cutOff: { pollMs: 100, silentMs: 200 },
   /** The first and the longest pause between two questions about an intent. */
   askMs: { firstMs: 5, maxMs: 50 },
   /** Concurrent steps of one transaction. */

@@ -6,7 +6,7 @@ import { NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
 import { add, transact, transactionCluster } from './transaction-cluster.js';
 
 export const WHERE = { namespace: NAMESPACE };
-const NODES = ['n1', 'n2', 'n3', 'n4', 'n5'];
+export const NODES = ['n1', 'n2', 'n3', 'n4', 'n5'];
 
 export const plus = (key: string, amount: number) => ({ kind: 'add', key, amount }) as const;
 

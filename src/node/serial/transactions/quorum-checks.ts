@@ -72,6 +72,41 @@ export function unlessFrozen<T>(
   return watch();
 }
 
+/**
+ * Returns the error for forwarded work if this node is cut off from the partition's voters. The sender may
+ * still reach them, and would otherwise wait here until its deadline.
+ * @throws KvError
+ */
+export function cutOffFrom(context: OperationContext, place: PartitionId): KvError | undefined {
+  if (answeringVotersOf(context, place) !== 'too few') return undefined;
+  const { router } = context;
+  const { plan, isQuorum } = votersAt(context, place);
+  // Their silence may be due to slow disks, or to a pause of this node. A new read then gets its reply.
+  const read = { namespace: place.namespace, key: place.partition };
+  const waitsMs = plan.replicas.map(({ nodeId }) =>
+    router.isAlive(nodeId) ? router.probe(nodeId, read) : Infinity,
+  );
+  if (isQuorum((replica) => waitsMs[replica]! < SERIAL_LIMITS.cutOff.silentMs)) return undefined;
+  const message = 'too many replicas of a key do not answer the node; use another node';
+  return new KvError('KV_NOT_READY', message);
+}
+
+/** Runs a forwarded step, and waits for it only while this node is not cut off. @throws KvError */
+export async function unlessCutOff<T>(
+  context: OperationContext,
+  place: PartitionId,
+  start: () => Promise<T>,
+): Promise<T> {
+  const { pollMs } = SERIAL_LIMITS.cutOff;
+  let work: Promise<T> | undefined;
+  for (;;) {
+    const error = cutOffFrom(context, place);
+    if (error !== undefined) throw error;
+    const result = await within(context.clock, pollMs, (work ??= start()));
+    if (result !== undefined) return result;
+  }
+}
+
 /** Returns the error for the waiters of an intent whose decider has no quorum. @throws KvError */
 export function lostDeciderOf(
   context: OperationContext,

@@ -103,14 +103,16 @@ export class StepRouter {
     if (owner === undefined || routed.isGivenUp?.() === true) return false;
     const { nodeId } = owner;
     routed.onSent?.();
-    const again = (end: Done): void => this.#runHere(routed, end);
     const first = (end: Done, isHedged?: () => boolean): void =>
       forwardStep(parts, { nodeId, address, step, deadlineMs }, (result) => {
         const hasFailed = result instanceof KvError && result.code !== 'KV_CONTENDED';
-        if (hasFailed && isHedged?.() !== true && parts.context.clock.monotonicMs() < deadlineMs) {
+        if (!hasFailed || isHedged?.() === true || parts.context.clock.monotonicMs() >= deadlineMs)
+          end(result);
+        else if (parts.failedOwners.has(nodeId, address)) this.#propose(routed, end);
+        else {
           parts.contended.delete(address);
-          again(end);
-        } else end(result);
+          this.#runHere(routed, end);
+        }
       });
     if (owner.isNeeded) first(done);
     else {

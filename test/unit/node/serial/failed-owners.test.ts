@@ -5,6 +5,8 @@ import { FailedOwners } from '../../../../src/node/serial/failed-owners.js';
 import { Scheduler } from '../../../../src/sim/scheduler.js';
 import { SimProcess } from '../../../../src/sim/sim-process.js';
 
+const FEES = { namespace: 1, token: 7, partition: Buffer.from('fees') };
+
 it.each([
   ['KV_NOT_READY', 30, true],
   ['KV_WRITE_TIMEOUT', 2_000, true],
@@ -16,6 +18,17 @@ it.each([
   (code, deadlineMs, counts) => {
     const owners = new FailedOwners(new SimProcess('n1', new Scheduler(eachTurn)));
     expect(owners.note('a', new KvError(code, 'failed'), { sentMs: 0, deadlineMs })).toBe(counts);
-    expect([owners.has('a'), owners.has('b')]).toEqual([counts, false]);
+    expect([owners.has('a', FEES), owners.has('b', FEES)]).toEqual([counts, false]);
   },
 );
+
+it('an owner that has refused one partition keeps its others', () => {
+  const owners = new FailedOwners(new SimProcess('n1', new Scheduler(eachTurn)));
+  owners.noteRefusal('a', FEES);
+  const shop = { ...FEES, partition: Buffer.from('shop') };
+  expect([owners.has('a', FEES), owners.has('a', shop), owners.has('b', FEES)]).toEqual([
+    true,
+    false,
+    false,
+  ]);
+});
