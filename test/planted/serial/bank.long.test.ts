@@ -4,7 +4,7 @@ import { Dispatcher } from '../../../src/client/operations/dispatcher.js';
 import { KvError } from '../../../src/core/errors.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { pause } from '../../../src/env/pause.js';
-import { Draft } from '../../../src/node/serial/paxos/draft.js';
+import { ReceiptDraft } from '../../../src/node/serial/receipts/receipt-draft.js';
 import { StepDraft } from '../../../src/node/serial/transactions/step-draft.js';
 import { StepRouter } from '../../../src/node/serial/transactions/step-router.js';
 import { TransactionCoordinator } from '../../../src/node/serial/transactions/transaction-coordinator.js';
@@ -112,11 +112,11 @@ const onlyFirstKey = both(
 );
 
 const noCancellations = inMethod(
-  Draft.prototype,
-  'receiptOf',
-  (receiptOf) =>
-    function (this: Draft, id) {
-      return receiptOf.call(this, id);
+  ReceiptDraft.prototype,
+  'find',
+  (find) =>
+    function (this: ReceiptDraft, id) {
+      return find.call(this, id);
     },
 );
 

@@ -14,10 +14,9 @@ import {
   type QuorumState,
 } from '../../../core/serial/paxos-rules.js';
 import type { AttemptOutcome, FinalWrite, Intent } from '../../../core/serial/lock-table.js';
-import type { KeyValue, PartitionState, Receipt } from '../../../core/serial/serial-messages.js';
+import type { KeyValue, PartitionState } from '../../../core/serial/serial-messages.js';
 import type { PartitionAddress } from '../../../core/serial/state-format.js';
 import { tokenOf } from '../../../core/ring/token.js';
-import type { CallIdentity } from '../../../core/serial/steps.js';
 import type { ClusterSettings } from '../../../core/settings.js';
 import type { KeyState, PartitionSnapshot } from '../../../core/snapshot.js';
 import {
@@ -38,7 +37,6 @@ import type { Version } from '../../../core/version/version.js';
 import { assert } from '../../../stdx/assert.js';
 import { byteText } from '../../../stdx/byte-text.js';
 import { utf8Encode } from '../../../stdx/bytes.js';
-import { formatDuration } from '../../../stdx/duration.js';
 import { transientBytes } from '../../../stdx/transient-bytes.js';
 import {
   isAddition,
@@ -53,16 +51,9 @@ import {
 import { changesOnResolve, finalRecords } from '../transactions/final-records.js';
 import { LockTableDraft } from '../transactions/lock-table-draft.js';
 import { locksOfCommand } from '../transactions/locks.js';
-import {
-  encodeResult,
-  cancellationIn,
-  cancellationReceipt,
-  isUserId,
-  refusalCodeOf,
-  withCall,
-} from '../receipts/receipts.js';
+import { encodeResult, cancellationIn, isUserId } from '../receipts/receipts.js';
+import { ReceiptDraft } from '../receipts/receipt-draft.js';
 import { refusalOf, repeatOf, sumsAsGiven } from '../receipts/repeats.js';
-import { SERIAL_LIMITS } from '../serial-limits.js';
 import { RangeDraft, SCAN } from './range-draft.js';
 import type { ScannedRange } from './range-read.js';
 
@@ -85,21 +76,12 @@ export interface DraftBasis {
 
 const NO_VALUE = new Uint8Array(0);
 
-/** How a call has ended. `result` is encoded. */
-interface CallEnd {
-  readonly version: Version;
-  readonly result: Uint8Array;
-  readonly hasWrites: boolean;
-}
-
 /** Runs commands in order against a partition's decided state, and collects what they write. */
 export class Draft {
-  /** The receipts to propose. */
-  readonly receipts: Receipt[] = [];
+  readonly receipts: ReceiptDraft;
   readonly #basis: DraftBasis;
   readonly #records = new Map<string, StoredRecord>();
   readonly #written = new Map<string, KeyValue>();
-  readonly #receipts = new Map<string, Receipt>();
   /** The keys whose values have expired, and still need a decided tombstone. */
   readonly #expired: { readonly key: Uint8Array; readonly expiresAtMs: number }[] = [];
   readonly #ranges: RangeDraft | undefined;
@@ -122,12 +104,13 @@ export class Draft {
     const { keys, states, quorumState } = basis;
     this.#basis = basis;
     this.#atLeastMs = atLeastMs;
+    this.receipts = new ReceiptDraft(basis, this);
     this.#lockTable = quorumState.lockTable && new LockTableDraft(quorumState.lockTable);
     this.#doubtful = basis.expiry.isUnconfirmed?.() === true ? new Set() : undefined;
     this.#newest = quorumState.version ?? ballotAt(0);
     this.#needsDecision = !quorumState.isAgreed;
-    for (const state of states) if (state !== undefined) this.#learn(state.receipts);
-    if (quorumState.proposal !== undefined) this.#learn(quorumState.proposal.receipts);
+    for (const state of states) if (state !== undefined) this.receipts.learn(state.receipts);
+    if (quorumState.proposal !== undefined) this.receipts.learn(quorumState.proposal.receipts);
     this.#ranges = basis.scanned && this.#takeRanges(basis.scanned);
     if (keys.length === 0) return;
     const open = new Map(
@@ -150,7 +133,9 @@ export class Draft {
 
   /** Whether the effects hold only once a proposal is decided, even an empty one. */
   get needsDecision(): boolean {
-    return this.#needsDecision || this.#lockTable?.isChanged === true;
+    return (
+      this.#needsDecision || this.receipts.stored.length > 0 || this.#lockTable?.isChanged === true
+    );
   }
 
   get partition(): Uint8Array {
@@ -214,7 +199,7 @@ export class Draft {
       if (version !== undefined)
         draft.#put(keys[at]!, { version, tombstone: !found, expiresAtMs, value });
     draft.#written.clear();
-    draft.#learn(receipts);
+    draft.receipts.learn(receipts);
     return draft;
   }
 
@@ -267,61 +252,6 @@ export class Draft {
   /** Refuses to compare an expiry with an unconfirmed clock. */
   refuseToJudge(): Effect | undefined {
     return this.#doubtful && unconfirmed('cannot tell whether a value has expired');
-  }
-
-  /** The receipt of so old a request may be gone, so running it could apply it twice. */
-  refuseTooOld({ ms }: Version): Effect | undefined {
-    const { nowMs } = this.#basis;
-    if (nowMs < ms + SERIAL_LIMITS.retryMs) return undefined;
-    return { kind: 'refused', error: tooOld(ms, nowMs) };
-  }
-
-  /** Returns the receipts of some ids, including every cancellation. */
-  receiptsOf(ids: readonly Uint8Array[]): readonly Receipt[] {
-    return ids.flatMap((id) => this.#receipts.get(byteText(id)) ?? []);
-  }
-
-  /** Returns the receipt of an id. A cancellation counts only for a `caller` that it rules out. */
-  receiptOf(id: Uint8Array, caller?: CallIdentity): Receipt | undefined {
-    const known = this.#receipts.get(byteText(id));
-    if (known === undefined || !isUserId(id)) return known;
-    if (known.untilMs <= this.#basis.expiry.earliestMs()) return undefined;
-    const upTo = cancellationIn(known)?.upTo;
-    if (upTo === undefined) return known;
-    return caller?.isFunction === true && !isAbove(caller.firstVersion, upTo) ? known : undefined;
-  }
-
-  /**
-   * Returns the receipt that a call needs, if any. A user's id always gets one. It is only a cancellation
-   * if the id's function wrote nothing, or will run again. A generated id needs one if the write applied,
-   * or if another copy may still run and must get the same refusal.
-   */
-  receiptFor(
-    caller: CallIdentity,
-    { version, result, hasWrites }: CallEnd,
-    fromMs?: number,
-  ): Receipt | undefined {
-    const { id, hash, firstVersion, isRetry, isFunction } = caller;
-    if (!isUserId(id)) {
-      const isNeeded = hasWrites && (isRetry || refusalCodeOf(result) === undefined);
-      const untilMs = firstVersion.ms + SERIAL_LIMITS.retryMs;
-      return isNeeded ? { id, version, hash, untilMs, result } : undefined;
-    }
-    if (isFunction && (!hasWrites || refusalCodeOf(result) === 'KV_CONDITION_FAILED')) {
-      if (!this.has('namespaceIds')) return undefined;
-      // A call that ends here also cancels the earlier calls of clients with faster clocks. After a
-      // conflict, that would cancel its own next commit.
-      const upTo = hasWrites ? firstVersion : higherOf(firstVersion, version);
-      return cancellationReceipt(id, version, { by: firstVersion, upTo });
-    }
-    const untilMs = (fromMs ?? this.latestMs()) + SERIAL_LIMITS.userIdMs;
-    return { id, version, hash, untilMs, result: withCall(result, firstVersion) };
-  }
-
-  store(receipt: Receipt): void {
-    this.#receipts.set(byteText(receipt.id), receipt);
-    this.receipts.push(receipt);
-    this.#needsDecision = true;
   }
 
   /** Returns the error of the first condition that does not hold. */
@@ -384,7 +314,7 @@ export class Draft {
   resolve(intent: Intent, outcome: AttemptOutcome | undefined): void {
     const { records, receipts } = changesOnResolve(this.#basis.address, intent, outcome);
     this.lockTable.removeIntent(intent);
-    for (const receipt of receipts) this.store(receipt);
+    for (const receipt of receipts) this.receipts.store(receipt);
     for (const { key, value } of records) this.#keep(key, decoded(this.#dataKey(key), value));
   }
 
@@ -396,14 +326,6 @@ export class Draft {
       isLive: (record) => this.#isLive(record),
       noteExpiry: (key, record, isInTheWay) => this.#noteExpiry(key, record, isInTheWay),
     });
-  }
-
-  #learn(receipts: readonly Receipt[]): void {
-    for (const receipt of receipts) {
-      const name = byteText(receipt.id);
-      if (isAbove(receipt.version, this.#receipts.get(name)?.version))
-        this.#receipts.set(name, receipt);
-    }
   }
 
   /**
@@ -515,13 +437,13 @@ export class Draft {
 
   #runWrite(write: Write, issued: Version): Effect {
     const { id, writes } = write;
-    const known = this.receiptOf(id, write);
+    const known = this.receipts.find(id, write);
     if (known !== undefined) return repeatOf(write, known);
     const locks = this.#lockTable === undefined ? [] : locksOfCommand(write, issued);
     const intent = this.#lockTable?.blockerOf(locks);
     if (intent !== undefined) return { kind: 'blocked', by: intent };
     const refusal =
-      this.refuseTooOld(write.firstVersion) ??
+      this.receipts.refuseTooOld(write.firstVersion) ??
       (this.#doubtful && this.refuseUnconfirmed(keysReadIn(write), writes, id)) ??
       this.putOff(write.conditions);
     if (refusal !== undefined) return refusal;
@@ -535,8 +457,12 @@ export class Draft {
       this.apply(finals, version);
     }
     const result = encodeResult(isRefused ? finals : sums);
-    const receipt = this.receiptFor(write, { version, result, hasWrites: writes.length > 0 });
-    if (receipt !== undefined) this.store(receipt);
+    const receipt = this.receipts.neededBy(write, {
+      version,
+      result,
+      hasWrites: writes.length > 0,
+    });
+    if (receipt !== undefined) this.receipts.store(receipt);
     if (isRefused) return refusalOf(write, finals);
     const untilMs =
       receipt === undefined || cancellationIn(receipt) !== undefined ? 0 : receipt.untilMs;
@@ -602,13 +528,4 @@ function decoded(dataKey: Uint8Array, bytes: Uint8Array): StoredRecord {
 
 function unconfirmed(what: string): Effect {
   return { kind: 'refused', error: unconfirmedClock(what) };
-}
-
-function tooOld(firstAttemptMs: number, nowMs: number): KvError {
-  return new KvError(
-    'KV_SUPERSEDED',
-    `the request was first sent ${formatDuration(nowMs - firstAttemptMs)} ago, but retries are recognised for only ${formatDuration(SERIAL_LIMITS.retryMs)}; check the client's clock, and read the key before you write again`,
-    // The cluster's clock can run seconds ahead, and a node rejects ids from the future.
-    { supersededBy: highestOf(nowMs - SERIAL_LIMITS.retryMs / 10) },
-  );
 }

@@ -1,12 +1,6 @@
 import { expected, KvError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
-import {
-  higherOf,
-  isAbove,
-  isSame,
-  placeOf,
-  proposalToFinish,
-} from '../../../core/serial/paxos-rules.js';
+import { isAbove, isSame, placeOf, proposalToFinish } from '../../../core/serial/paxos-rules.js';
 import { decodeLockTable, isSameIntent, type Intent } from '../../../core/serial/lock-table.js';
 import type { OfferBasis } from '../../../core/serial/serial-messages.js';
 import type { PartitionAddress } from '../../../core/serial/state-format.js';
@@ -35,6 +29,7 @@ import { stepDeadlineMs } from '../transactions/attempt.js';
 import { isForget, Line } from '../transactions/line.js';
 import type { Resolver } from '../transactions/resolver.js';
 import { rangesReadBy } from './range-draft.js';
+import { backoffMs, clockAfter, rivalIn } from './rivals.js';
 import { blockedOf, failureOf, isRefusedByAll, timeoutOf, withOutcome } from './round-failure.js';
 import { Round, type ProposerParts } from './round.js';
 import { SERIAL_LIMITS } from '../serial-limits.js';
@@ -360,7 +355,7 @@ export class Proposer {
       const proposal = {
         version: ballot,
         after,
-        receipts: draft.receipts,
+        receipts: draft.receipts.stored,
         records: draft.records(),
         lockTable,
       };
@@ -476,41 +471,25 @@ export class Proposer {
     } = this.#parts;
     const { poll, deadlineMs } = round;
     const nowMs = clock.monotonicMs();
-    let competing: Version | undefined;
-    let roundTripMs = 1;
-    for (const [replica, replied] of poll.replies.entries()) {
+    for (const replied of poll.replies)
       if (replied?.reply.kind === 'fenced' && nowMs < deadlineMs) {
         metrics.replans.inc();
         await metadata.catchUp(replied.reply.epoch, deadlineMs - nowMs);
         return;
       }
-      const reply = poll.replyOf(replica);
-      if (reply?.kind === 'rejected') competing = higherOf(reply.ballot, competing);
-      // Near replicas reject an accept at once. The prepare before it shows how far a quorum is.
-      const sentMs = poll.sentAtMs[replica] ?? startMs;
-      roundTripMs = Math.max(roundTripMs, nowMs - sentMs, sentMs - startMs);
-    }
-    if (nowMs >= deadlineMs || (round.isAlone && competing === undefined)) return;
-    if (competing === undefined) throw failureOf(round);
+    const rival = rivalIn(poll, { startMs, nowMs });
+    if (nowMs >= deadlineMs || (round.isAlone && rival === undefined)) return;
+    if (rival === undefined) throw failureOf(round);
     counters.contended.inc();
     this.#parts.meter.add('contended');
     this.#parts.contended.add(this.#address);
     this.#losses += 1;
     for (const waiting of batch) if (waiting.promised !== undefined) waiting.watches = WATCHES;
     for (const waiting of this.#waiting) this.#yield(waiting);
-    const seniority = 1 + (nowMs - batch[0]!.sinceMs) / SERIAL_LIMITS.seniorityMs;
-    const backoffMs =
-      Math.min(SERIAL_LIMITS.backoffMs, roundTripMs * 2 ** this.#losses) / seniority;
-    // However old both rivals are, one must pause for the two round trips of the other's ballot.
-    const ballotsMs =
-      Math.min(this.#losses - 1, 3) * 2 * Math.min(roundTripMs, SERIAL_LIMITS.backoffMs / 2);
-    const waitMs = random.nextFloat() * Math.max(backoffMs, ballotsMs);
+    const waitedMs = nowMs - batch[0]!.sinceMs;
+    const waitMs = random.nextFloat() * backoffMs(rival, { losses: this.#losses, waitedMs });
     await pause(clock, waitMs, stopping);
-    // The rival's clock kept running. Without allowing for that, the slower clock would never win.
-    hlc.observe({
-      ms: competing.ms + Math.floor(waitMs + Math.min(roundTripMs, SERIAL_LIMITS.backoffMs)),
-      logical: competing.logical,
-    });
+    hlc.observe(clockAfter(rival, waitMs));
   }
 
   /**

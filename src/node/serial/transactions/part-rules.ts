@@ -52,7 +52,7 @@ export function evaluate({ draft, part }: Share): {
 /** A receipt from before metadata format 13 has no claim, so it may be outside the anchor. */
 export function receiptOfCall({ draft, part: { call, claimedId } }: Share): Receipt | undefined {
   const id = call?.id ?? claimedId;
-  return id && draft.receiptOf(id, call);
+  return id && draft.receipts.find(id, call);
 }
 
 /** Whether a condition has failed, and the caller will run again whichever it is. */

@@ -85,11 +85,11 @@ export class StepDraft {
     if (this.#lent === undefined) return effects;
     const loanEnds = new Map<Loan, StepResult>();
     for (const [loan, draft] of this.#lent) {
-      const changes = { records: draft.records(), receipts: draft.receipts };
+      const changes = { records: draft.records(), receipts: draft.receipts.stored };
       const isChanged = changes.records.length + changes.receipts.length > 0;
       const outcome = isChanged ? outcomeOfLoan(loan, version, changes) : undefined;
       const receipt = receiptOf(loan.attempt, version, encodeResult([]));
-      this.#draft.store(receipt);
+      this.#draft.receipts.store(receipt);
       if (outcome !== undefined) this.#draft.lockTable.addOutcome(outcome);
       loanEnds.set(loan, { kind: 'ended', receipt, outcome, snapshot: undefined, acks: [] });
     }
@@ -99,15 +99,17 @@ export class StepDraft {
   /** Returns the anchor of a user's id. The first call chooses it, and every call renews the claim. */
   claim({ id, anchor: offered }: StepOf<'claim'>, version: Version): Effect {
     const draft = this.#draft;
-    const known = draft.receiptOf(claimIdOf(id));
+    const known = draft.receipts.find(claimIdOf(id));
     // The claim must outlive the receipt, which the call may store until it is too old to run.
     const neededMs = draft.latestMs() + SERIAL_LIMITS.userIdMs + 2 * SERIAL_LIMITS.retryMs;
-    const unclaimed = draft.receiptOf(id) === undefined ? offered : draft.partition;
+    const unclaimed = draft.receipts.find(id) === undefined ? offered : draft.partition;
     const anchor = known === undefined ? unclaimed : anchorIn(known);
     if (known === undefined || known.untilMs < neededMs) {
       const refusal = draft.refuseUnconfirmed([], [], id);
       if (refusal !== undefined) return refusal;
-      draft.store(claimReceipt(id, anchor, { version, untilMs: neededMs + SERIAL_LIMITS.retryMs }));
+      draft.receipts.store(
+        claimReceipt(id, anchor, { version, untilMs: neededMs + SERIAL_LIMITS.retryMs }),
+      );
     }
     return stepped({ kind: 'claimed', anchor });
   }
@@ -117,7 +119,7 @@ export class StepDraft {
     const { lockTable } = draft;
     const { attempt, age, holdMs, coordinator, decider, part, loanIds } = step;
     const held = ({ version: own, report }: Intent): Effect => {
-      const receipts = loanIds && draft.receiptsOf(loanIds);
+      const receipts = loanIds && draft.receipts.findAll(loanIds);
       return stepped({
         kind: 'held',
         version: own,
@@ -142,7 +144,7 @@ export class StepDraft {
     const writer = this.#blockerOf(step, part.isOptimistic === true ? onlyTests(locks) : wanted);
     if (writer !== undefined) return { kind: 'blocked', by: writer };
     const refusal =
-      (part.call && draft.refuseTooOld(part.call.firstVersion)) ??
+      (part.call && draft.receipts.refuseTooOld(part.call.firstVersion)) ??
       draft.refuseUnconfirmed(reads, part.writes) ??
       draft.putOff(part.conditions);
     if (refusal !== undefined) return refusal;
@@ -180,7 +182,7 @@ export class StepDraft {
     const draft = this.#draft;
     const { lockTable } = draft;
     const { attempt, part, call, borrowed = [] } = step;
-    const ended = draft.refuseTooOld(attempt) ?? this.#endOf(attempt);
+    const ended = draft.receipts.refuseTooOld(attempt) ?? this.#endOf(attempt);
     if (ended !== undefined) return ended;
     const own = { draft, part };
     const locks = locksOfCommand({ kind: 'step', step }, issued);
@@ -201,7 +203,7 @@ export class StepDraft {
     }
     const { validUntilMs } = joinReports([step.report, ...(loans?.map((one) => one.report) ?? [])]);
     const refusal =
-      (call && draft.refuseTooOld(call.firstVersion)) ??
+      (call && draft.receipts.refuseTooOld(call.firstVersion)) ??
       shares
         .map((one) => one.draft.refuseUnconfirmed(keysReadIn(one.part), one.part.writes, call?.id))
         .find(Boolean) ??
@@ -227,7 +229,7 @@ export class StepDraft {
   }
 
   isOver({ attempt }: Loan): boolean {
-    return (this.#draft.refuseTooOld(attempt) ?? this.#endOf(attempt)) !== undefined;
+    return (this.#draft.receipts.refuseTooOld(attempt) ?? this.#endOf(attempt)) !== undefined;
   }
 
   /** Whether a value that another partition has read has expired since. */
@@ -241,7 +243,7 @@ export class StepDraft {
     for (const { attempt: own } of this.#lent?.keys() ?? []) if (isSame(own, attempt)) return AGAIN;
     const ended = this.#endOf(attempt);
     if (ended !== undefined) return ended;
-    this.#draft.store(receiptOf(attempt, version, ABORTED));
+    this.#draft.receipts.store(receiptOf(attempt, version, ABORTED));
     return stepped({ kind: 'aborted', passedMs: 0 });
   }
 
@@ -268,7 +270,8 @@ export class StepDraft {
     const isWhole = shares.length > borrowed.length;
     if (!isWhole && (!isStale(part, report) || this.needsLentId(step))) return UNLENT;
     const result = refusal?.result ?? encodeResult(sums.map(({ sum }) => sum));
-    const ofCall = call && draft.receiptFor(call, { version, result, hasWrites }, part.fromMs);
+    const ofCall =
+      call && draft.receipts.neededBy(call, { version, result, hasWrites }, part.fromMs);
     const delayMs = this.#delayOf(part);
     const anchor = shares.find((one) => one.part.call !== undefined)?.draft;
     const forAnchor = anchor === undefined ? ofCall : undefined;
@@ -279,8 +282,8 @@ export class StepDraft {
     if (outcome !== undefined && !lockTable.hasRoomFor(outcome)) return overloaded();
     const receipt = receiptOf(attempt, version, result);
     // Without its receipt, a duplicate of this step could end the attempt in another way.
-    if (hasWrites || ofCall !== undefined) draft.store(receipt);
-    if (ofCall !== undefined) anchor?.store(ofCall);
+    if (hasWrites || ofCall !== undefined) draft.receipts.store(receipt);
+    if (ofCall !== undefined) anchor?.receipts.store(ofCall);
     if (outcome !== undefined) lockTable.addOutcome(outcome);
     for (const [at, { writes }] of isApplied ? results.entries() : [])
       shares[at]!.draft.apply(
@@ -338,7 +341,7 @@ export class StepDraft {
   /** Returns how an attempt has ended, if it has. An outcome may outlive the attempt's receipt. */
   #endOf(attempt: Version): Effect | undefined {
     const outcome = this.#draft.lockTable.outcomeOf(attempt);
-    const receipt = this.#draft.receiptOf(encodeId(attempt));
+    const receipt = this.#draft.receipts.find(encodeId(attempt));
     if (receipt === undefined) return outcome && endedBy(outcome);
     if (refusalCodeOf(receipt.result) === 'KV_CONTENDED')
       return stepped({ kind: 'aborted', passedMs: 0 });

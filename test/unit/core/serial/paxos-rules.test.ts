@@ -97,13 +97,13 @@ describe('a draft', () => {
   it("repeats the result of a user's id for 24 hours, and refuses other content", () => {
     const first = draftAt(1);
     const effect = first.run(write('i', add(a)), ballotAt(1));
-    const late = draftAt(SERIAL_LIMITS.userIdMs, first.receipts);
+    const late = draftAt(SERIAL_LIMITS.userIdMs, first.receipts.stored);
     expect(late.run(write('i', add(a)), ballotAt(2))).toEqual({ ...effect, isRepeat: true });
     expect(late.run(write('i', add(a, 2n)), ballotAt(3))).toMatchObject({
       error: { code: 'KV_ID_REUSED' },
     });
     expect(late.needsDecision).toBe(false);
-    const expired = draftAt(SERIAL_LIMITS.userIdMs + 1, first.receipts);
+    const expired = draftAt(SERIAL_LIMITS.userIdMs + 1, first.receipts.stored);
     expect(expired.run(write('i', add(a, 2n)), ballotAt(4))).toMatchObject({
       isRepeat: false,
       sums: [2n],
