@@ -7,6 +7,7 @@ import { DATA_LIMITS } from './data-limits.js';
 import { FlushMarks } from './flush-mark.js';
 import { JobQueue, type QueueParts } from './job-queue.js';
 import { writes, type Job } from './job.js';
+import { PartitionUses } from './partition-uses.js';
 import type { PrepareScript } from './prepared-script.js';
 import { ByQueueName, type QueueName } from './queue-name.js';
 
@@ -32,6 +33,7 @@ export interface QueueSet {
   readonly queues: ByQueueName<JobQueue>;
   /** The pipeline queues that write, under the name of each queue that their jobs would otherwise use. */
   readonly pipelines: ByQueueName<JobQueue>;
+  readonly uses: PartitionUses;
 }
 
 /** Call `start` at once, and `end` when the last job ends, which may be before `start` returns. */
@@ -76,7 +78,9 @@ export class JobQueues {
   /** In `lww` mode different keys cannot share a batch, so each connection gets a set of its own. */
   setFor(identity: string, namespace: string, isLww: boolean): QueueSet {
     const isOrdered = !isLww && !this.options.isUnordered;
-    const fresh: QueueSet = { isOrdered, queues: new ByQueueName(), pipelines: new ByQueueName() };
+    const queues = new ByQueueName<JobQueue>();
+    const uses = new PartitionUses(queues);
+    const fresh: QueueSet = { isOrdered, queues, pipelines: new ByQueueName(), uses };
     if (isLww) return fresh;
     const owner = JSON.stringify([identity, namespace]);
     const set = this.#sets.get(owner) ?? fresh;

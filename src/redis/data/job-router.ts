@@ -46,8 +46,7 @@ export class JobRouter {
   run(target: Target, work: Work): void {
     const { commands, watched, done } = work;
     const { set, isLww } = this.#scopeOf(target);
-    const start = (job: JobContent): void =>
-      this.order.add(target, job, { set, name: queueNameOf(job.keys, this.#id) });
+    const start = (job: JobContent): void => this.#start(target, job, set);
     if (isLww && watched === undefined && SplitCommand.fits(commands[0]!)) {
       new SplitCommand(commands[0]!, start, done).run();
       return;
@@ -57,6 +56,20 @@ export class JobRouter {
     const keys = keysOfWork(work);
     if (keys === undefined) end(tooManyKeys());
     else start({ commands, keys, watched, done: end });
+  }
+
+  #start(target: Target, job: JobContent, set: QueueSet): void {
+    const name = queueNameOf(job.keys, this.#id);
+    if (name.kind !== 'cross-partition' || !writes(job.commands)) {
+      this.order.add(target, job, { set, name });
+      return;
+    }
+    const use = set.uses.enter(job.keys);
+    const done: JobContent['done'] = (result) => {
+      use.leave();
+      job.done(result);
+    };
+    this.order.add(target, { ...job, done }, { set, name: use.name });
   }
 
   #scopeOf({ access, namespace }: Target): Scope {

@@ -6,7 +6,7 @@ import { DATA_LIMITS } from './data-limits.js';
 
 /** Names a queue among those of one identity and namespace. Jobs share a queue so that they share batches. */
 export type QueueName =
-  /** The id is the partition of the first key. */
+  /** The id is the partition of the first key, unless `PartitionUses` chooses a busier one. */
   | { readonly kind: 'one-partition' | 'cross-partition'; readonly id: string }
   /** The id is the most keys that its jobs have. */
   | { readonly kind: 'large'; readonly id: number }

@@ -153,6 +153,24 @@ describe('a queue', () => {
 });
 
 describe('a transaction', () => {
+  it('shares batches with the others that use its busiest key, whichever key is first', async () => {
+    const { stage, client } = open();
+    const pay = async (payer: number): Promise<void> => {
+      const own = stage.connect();
+      for (let times = 0; times < 5; times++)
+        await own.start(
+          'MULTI',
+          `DECR payer-${payer}`,
+          `INCR shop-${payer % 5}`,
+          'INCR fees',
+          'EXEC',
+        );
+    };
+    await cluster.run(Promise.all(Array.from({ length: 40 }, (_, payer) => pay(payer))));
+    expect.soft(stage.metrics.value('kv_redis_batches_total')).toBeLessThan(15);
+    expect(await client.call('MGET fees shop-0 payer-0')).toEqual(['200', '40', '-5']);
+  });
+
   it('applies the commands that succeed, with the replies of commands without keys between', async () => {
     const { client } = open();
     await client.pipeline('MULTI', 'SET {t}a x');
