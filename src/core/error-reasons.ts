@@ -19,6 +19,8 @@ export const ERROR_REASONS = [
   ...['first-row-too-large'],
   // Other transactions held the keys, or more wait for them than can be served in time.
   ...['contention', 'surplus'],
+  // An owner of a partition reaches no quorum, although the node that has asked it may.
+  'cut-off',
   // A feature waits for `kv cluster upgrade --finish`.
   'unfinished-upgrade',
 ] as const;

@@ -46,8 +46,8 @@ export class FailedOwners {
     return true;
   }
 
-  /** Notes that an owner is not ready for one partition. Its other partitions keep their lines there. */
-  noteRefusal(nodeId: NodeId, address: PartitionAddress): void {
+  /** Notes that an owner reaches no quorum of one partition. Its other partitions keep their lines there. */
+  noteCutOff(nodeId: NodeId, address: PartitionAddress): void {
     const untilMs = this.#clock.monotonicMs() + SERIAL_LIMITS.failedOwnerMs;
     this.#untilMs.set(`${nodeId} ${nameOf(address)}`, untilMs);
   }

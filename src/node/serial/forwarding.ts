@@ -185,8 +185,7 @@ export function forwardStep(
   counters.forwarded.inc();
   router.send(nodeId, { request, remainingMs: deadlineMs - clock.monotonicMs() }, (reply) => {
     if (reply.kind === 'serial') hlc.observe(reply.stamp);
-    if (reply.kind === 'failed' && reply.code === 'KV_NOT_READY')
-      failedOwners.noteRefusal(nodeId, address);
+    if (isCutOff(reply)) failedOwners.noteCutOff(nodeId, address);
     if (reply.kind === 'serial' && reply.body.kind === 'stepped') done(reply.body.result);
     else if (reply.kind === 'failed' && reply.code === 'KV_CONTENDED')
       // Only a line's refusal comes before the deadline.
@@ -200,9 +199,15 @@ export function forwardStep(
   });
 }
 
+function isCutOff(reply: DataReply): boolean {
+  if (reply.kind !== 'serial' || reply.body.kind !== 'result') return false;
+  return reply.body.result instanceof KvError && reply.body.result.reason === 'cut-off';
+}
+
 /** A reply that is only late does not show a lack of replicas: the owner may be far away, or the call in its line. */
 function forwardFailure(name: string, reply: DataReply, writes: boolean): KvError {
-  const message = `forwarding to ${name}, which coordinates the partition, failed (${noteOf(reply)})`;
+  const note = isCutOff(reply) ? 'it reaches no quorum' : noteOf(reply);
+  const message = `forwarding to ${name}, which coordinates the partition, failed (${note})`;
   const options = { hints: ['kv status'] };
   if (reply.kind !== 'failed' || reply.code !== 'timeout')
     return new KvError('KV_UNAVAILABLE', `unavailable: ${message}`, options);
@@ -232,11 +237,9 @@ export function forward(
   counters.forwarded.inc();
   const remainingMs = deadlineMs - clock.monotonicMs();
   router.send(nodeId, { request: message, remainingMs }, (reply) => {
+    if (isCutOff(reply)) failedOwners.noteCutOff(nodeId, address);
     if (reply.kind === 'serial' && reply.body.kind === 'result') {
-      const { result } = reply.body;
-      if (result instanceof KvError && result.code === 'KV_NOT_READY')
-        failedOwners.noteRefusal(nodeId, address);
-      done(result);
+      done(reply.body.result);
       return;
     }
     const name = router.nameOf(nodeId);

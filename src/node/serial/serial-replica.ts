@@ -119,7 +119,7 @@ export class SerialReplica {
             },
             body.step,
           )
-          .then((result): SerialReplyBody => ({ kind: 'stepped', result }), expected)
+          .then((result): SerialReplyBody => ({ kind: 'stepped', result }), stepFailure)
           .then(done);
         return;
       case 'list-open':
@@ -241,6 +241,12 @@ export class SerialReplica {
     if (!recovery.hasLostKey(namespace, token)) return undefined;
     return new KvError('KV_NOT_READY', unrecoveredText(recovery.isCopy()));
   }
+}
+
+/** A failed reply has no room for an error's reason. */
+function stepFailure(thrown: unknown): SerialReplyBody | KvError {
+  const error = expected(thrown);
+  return error.reason === 'cut-off' ? { kind: 'result', result: error } : error;
 }
 
 function moved(): KvError {

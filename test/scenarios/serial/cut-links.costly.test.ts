@@ -86,7 +86,7 @@ it('no payment waits for a timeout if the link between two owners of a busy key 
 
 it('an owner does not take itself for cut off because the others have slow disks', async () => {
   const { cluster, others, rush, pay, wait } = await busyMarketplace();
-  const refusals = vi.spyOn(FailedOwners.prototype, 'noteRefusal');
+  const refusals = vi.spyOn(FailedOwners.prototype, 'noteCutOff');
   const paying = rush(8, 100, (kv) => pay(kv));
   for (let times = 0; times < 3; times++) {
     await wait(70);

@@ -87,8 +87,8 @@ export function cutOffFrom(context: OperationContext, place: PartitionId): KvErr
     router.isAlive(nodeId) ? router.probe(nodeId, read) : Infinity,
   );
   if (isQuorum((replica) => waitsMs[replica]! < SERIAL_LIMITS.cutOff.silentMs)) return undefined;
-  const message = 'too many replicas of a key do not answer the node; use another node';
-  return new KvError('KV_NOT_READY', message);
+  const message = 'unavailable: an owner of a key cannot reach enough of its replicas';
+  return new KvError('KV_UNAVAILABLE', message, { reason: 'cut-off', hints: ['kv status'] });
 }
 
 /** Runs a forwarded step, and waits for it only while this node is not cut off. @throws KvError */

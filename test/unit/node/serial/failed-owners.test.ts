@@ -22,9 +22,9 @@ it.each([
   },
 );
 
-it('an owner that has refused one partition keeps its others', () => {
+it('an owner that is cut off in one partition keeps its others', () => {
   const owners = new FailedOwners(new SimProcess('n1', new Scheduler(eachTurn)));
-  owners.noteRefusal('a', FEES);
+  owners.noteCutOff('a', FEES);
   const shop = { ...FEES, partition: Buffer.from('shop') };
   expect([owners.has('a', FEES), owners.has('a', shop), owners.has('b', FEES)]).toEqual([
     true,
