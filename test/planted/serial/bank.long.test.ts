@@ -156,9 +156,8 @@ describe('the bank catches it when', () => {
   });
 
   it('a busy key stalls, which slow-contention does not excuse', async () => {
-    const hunt = { plant: stall, rule: 'level-unavailable', seeds: 6 } as const;
-    const { excused } = await expectCaught({ ...hunt, ...CALM });
-    expect(excused['slow-contention']).toBeGreaterThan(0);
+    const hunt = { plant: stall, rule: 'level-unavailable', seeds: 12 } as const;
+    await expectCaught({ ...hunt, despite: 'slow-contention', ...CALM });
   });
 
   it('a busy key stalls before an upgrade is finished, although eight clients are a rush', async () => {
@@ -168,7 +167,8 @@ describe('the bank catches it when', () => {
   });
 
   it('an outage spreads to healthy keys, which lost-decider does not excuse', async () => {
-    const run = { ...CALM, minutes: 0.4, ...scripted('nodes 5', 'at 1s crash n1,n2 for 22s') };
+    // Every kind of call must succeed once, so the run goes on after the outage.
+    const run = { ...CALM, minutes: 0.55, ...scripted('nodes 5', 'at 1s crash n1,n2 for 22s') };
     await expectCaught({ plant: lockingBlindly, rule: 'level-unavailable', seeds: 12, ...run });
   });
 

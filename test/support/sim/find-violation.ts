@@ -2,6 +2,7 @@ import { expect } from 'vitest';
 import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
 import type { ScheduledFault } from '../../../src/sim/faults/fault.js';
 import { parseScenario } from '../../../src/sim/faults/scenario-file.js';
+import type { Excuse } from '../../../src/sim/run/findings.js';
 import type { SimReport } from '../../../src/sim/run/report.js';
 import type { SimOptions } from '../../../src/sim/run/sim-options.js';
 import type { RuleName } from '../../../src/sim/workload/history.js';
@@ -14,6 +15,8 @@ type Plant = () => () => void;
 export interface Hunt extends Partial<Omit<SimOptions, 'seed'>> {
   readonly plant: Plant;
   readonly rule: RuleName;
+  /** Only a run in which this excuse has applied counts. */
+  readonly despite?: Excuse;
   /** The seeds to try, or a count starting at seed 1. More than three are rarely needed. */
   readonly seeds: number | readonly number[];
 }
@@ -92,9 +95,10 @@ export function named<Mistake extends string>(
 }
 
 /** Expects one of the seeds to violate the rule with the bug, and that seed to pass without it. */
-export async function expectCaught({ plant, rule, seeds, ...options }: Hunt): Promise<Found> {
+export async function expectCaught(hunt: Hunt): Promise<Found> {
+  const { plant, rule, despite, seeds, ...options } = hunt;
   const defaults = { ...DEFAULTS, ...options };
-  const found = await findViolation({ plant, rule, seeds, ...defaults });
+  const found = await findViolation({ ...DEFAULTS, ...hunt });
   if (found === undefined)
     expect.fail(`${rule} was not broken by any of the seeds ${seedsOf(seeds).join(', ')}`);
   expect(brokenRules(await runSeed(found.seed, defaults))).toEqual([]);
@@ -102,13 +106,14 @@ export async function expectCaught({ plant, rule, seeds, ...options }: Hunt): Pr
 }
 
 async function findViolation(hunt: Hunt): Promise<Found | undefined> {
-  const { plant, rule, seeds, ...options } = hunt;
+  const { plant, rule, despite, seeds, ...options } = hunt;
   const takeOut = plant();
   try {
     for (const seed of seedsOf(seeds)) {
       const { violations, excused } = await runSeed(seed, options);
       const rules = [...new Set(violations.map((one) => one.rule))];
-      if (rules.includes(rule)) return { seed, rules, violations, excused };
+      const counts = despite === undefined || excused[despite] !== undefined;
+      if (counts && rules.includes(rule)) return { seed, rules, violations, excused };
     }
     return undefined;
   } finally {
