@@ -65,7 +65,7 @@ const MAX_PENDING_READS = 500;
 export class ReplicaRouter {
   readonly monitor: ReplicaMonitor;
   readonly #parts: ReplicaRouterParts;
-  /** Since when nodes have owed the reply to a probe, and when the last one failed, unless it is open. */
+  /** The nodes that owe the reply to a probe. `failedMs` is set once the last probe has timed out. */
   readonly #probed = new Map<NodeId, { readonly sinceMs: number; readonly failedMs?: number }>();
 
   constructor(parts: ReplicaRouterParts) {
@@ -183,6 +183,7 @@ export class ReplicaRouter {
     if (nodeId === this.ownId) return 0;
     const nowMs = clock.monotonicMs();
     const last = this.#probed.get(nodeId);
+    // A silence goes on from one probe to the next, unless there is a long gap between them.
     const isRecent = last !== undefined && nowMs - (last.failedMs ?? nowMs) < LIMITS.requestMs;
     const sinceMs = isRecent ? last.sinceMs : nowMs;
     if (isRecent && last.failedMs === undefined) return nowMs - sinceMs;

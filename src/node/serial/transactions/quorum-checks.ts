@@ -81,7 +81,7 @@ export function cutOffFrom(context: OperationContext, place: PartitionId): KvErr
   if (answeringVotersOf(context, place) !== 'too few') return undefined;
   const { router } = context;
   const { plan, isQuorum } = votersAt(context, place);
-  // Their silence may be due to slow disks, or to a pause of this node. A new read then gets its reply.
+  // Slow disks, or a pause of this node, also make voters seem silent. But such voters answer a new read.
   const read = { namespace: place.namespace, key: place.partition };
   const waitsMs = plan.replicas.map(({ nodeId }) =>
     router.isAlive(nodeId) ? router.probe(nodeId, read) : Infinity,
